@@ -246,7 +246,7 @@ pub struct ImportMemo {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OldHolder {
-    /// The address of a Redis client, or the id of an etcd lease. It is empty for ZooKeeper.
+    /// The address of a Redis client, or the id of an etcd lease. It is empty for ZooKeeper. `lock` marks a lock that `--abort` checks.
     pub id: String,
     /// One of the names that it has used.
     pub name: String,

@@ -6,10 +6,12 @@ mod abort;
 mod address;
 mod args;
 mod arrivals;
+mod cut_off;
 mod cut_over;
 mod etcd;
 mod old_server;
 mod quiet;
+mod read;
 mod redis;
 mod repeat;
 mod report;
@@ -45,7 +47,7 @@ pub(crate) fn run(args: &ImportArgs, output: &Output) -> Result<Exit, Failure> {
     let steps = ImportSteps::new(args, &address.databases)?;
     let run = ImportRun { args, steps, progress: ImportProgress::reported_at_signals(args, output)?, output };
     let ended = match args.abort {
-        true => abort::run(&run).map(ImportReport::empty),
+        true => abort::run(&run, address),
         false => cut_over::run(&run, address),
     };
     let mut report = ended.map_err(|failure| run.progress.explain(failure))?;

@@ -31,7 +31,7 @@ SUITES = [
     own("import-other-use", "other keys, queues, channels, leases and sessions at the old server", 13, "test_other_use.py"),
     own("import-stops", "holders that stay, clients that don't arrive, large values and signals", 18, "test_stops.py"),
     own("import-repeats", "second imports, two commands at once, repeats, slow clients and short leases", 14, "test_repeats.py"),
-    own("import-pause", "locks that expire during the pause, slow switches, and the result's warnings", 10, "test_pause.py"),
+    own("import-pause", "locks that expire during the pause, slow switches, and the result's warnings", 13, "test_pause.py"),
     own("hold-both", "two rolling deploys and the way back, and controls", 6, "test_hold_both.py"),
     own("cut-over", "unchanged programs behind HAProxy, and controls", 9, "test_cut_over.py", "-k", "not killed"),
     own("cut-over-killed", "the same, with the import killed at each step", 21, "test_cut_over.py", "-k", "killed"),

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from cluster import Node
-from importing import KUNCI, LOGS, PROGRAM, Import, Proxy, background, etcdctl, repeatedly, run
+from importing import KUNCI, LOGS, PROGRAM, Import, Proxy, background, etcdctl, kazoo, repeatedly, run
 from redis import Redis
 from servers import HOST, until
 
@@ -60,7 +60,55 @@ def test_the_address_is_not_switched_back_after_a_renewed_lock_has_expired(stack
     ways = ["--switch", f"{proxy.switch}; sleep 4.5; false", *proxy.both_ways[2:]]
     said = moved(*ways, "--watch", "2s", "--allow-lost-locks", code=1)
     assert all(part in said for part in ["isn't switched back", "stay closed", f"first stop the holders of {prefix}a"]), said
-    moved("--abort", *proxy.both_ways[2:], "--allow-new-clients")
+    assert f"are about to: {prefix}a" in moved("--abort", *proxy.both_ways[2:], "--allow-new-clients")
+
+
+def test_an_abort_does_not_switch_back_while_etcd_clients_wait_with_expired_keys(stack: ExitStack, prefix: str) -> None:
+    moved = Import(stack, "etcd", prefix)
+    proxy = stack.enter_context(Proxy(moved.old))
+    lock = ["etcdctl", "--endpoints", proxy.target.address, "lock", "--ttl", 10, f"{prefix}a"]
+
+    def keys() -> list[str]:
+        return etcdctl(moved.old, "get", "--prefix", "--keys-only", prefix).split()
+
+    with ExitStack() as clients:
+        background(clients, *lock)
+        until("the holder", keys)
+        with moved.until_step(4, "--watch", "100ms", "--allow-lost-locks") as process:
+            # This waiter comes after the import has last read the keys.
+            background(clients, *lock)
+            until("the waiter", lambda: len(keys()) == 2)
+            queue = keys()
+            run("sh", "-c", proxy.switch)
+            assert "stay closed" in process.communicate("")[1]
+        until("both leases expire", lambda: not keys())
+        # etcdctl may have given up by now, which the import can't tell from this program's connection.
+        background(clients, "etcdctl", "--endpoints", KUNCI.address, "watch", f"{prefix}a")
+        said = moved("--abort", *proxy.both_ways[2:], code=1)
+        assert all(part in said for part in [*queue, "isn't switched back", "--allow-lost-locks"]) and "address back" not in said, said
+    said = moved("--abort", *proxy.both_ways[2:])
+    assert all(part in said for part in [*queue, "can't see whether clients have stopped"]), said
+
+
+@pytest.mark.parametrize("system", ["redis", "zookeeper"])
+def test_an_abort_does_not_switch_back_while_a_holder_has_lost_its_lock(stack: ExitStack, prefix: str, system: str) -> None:
+    if system == "redis":
+        moved, proxy = renewed_lock(stack, prefix, 3)
+        moved("--switch", f"{proxy.switch}; false", "--watch", "2s", code=1)
+        until("the lock expires", lambda: not Redis(HOST, moved.old.port).exists(f"{prefix}a"))
+    else:
+        moved = Import(stack, system, prefix)
+        proxy = stack.enter_context(Proxy(moved.old))
+        holder, direct = kazoo(stack, proxy.target, timeout=6), kazoo(stack, moved.old)
+        with moved.until_step(4, "--watch", "100ms") as process:
+            holder.Lock(f"{prefix}a").acquire()
+            run("sh", "-c", proxy.switch)
+            assert "is held" in process.communicate("\n")[1]
+        until("the session expires", lambda: not direct.get_children(f"{prefix}a"))
+        until("the holder has a new session at kunci", lambda: holder.connected)
+    said = moved("--abort", *proxy.both_ways[2:], code=1)
+    assert all(part in said for part in ["isn't switched back", f"first stop the holders of {prefix}a"]), said
+    assert "they are open" in moved("--abort", *proxy.both_ways[2:], "--allow-lost-locks")
 
 
 @pytest.mark.parametrize("signals", [1, 2])

@@ -1,9 +1,11 @@
-//! The way back: switches the address to the old server, and opens the names once no client asks kunci for them.
+//! The way back: switches the address to the old server if that is safe, and opens the names once no client asks kunci for them.
 
 use super::ImportRun;
+use super::address::OldAddress;
 use super::arrivals::{ASK_EVERY, OLD_NODES, ProbeEnd, probe_once};
+use super::cut_off::CutOffLocks;
 use super::old_server::{QUIET_FOR, refused, shown};
-use super::report::ImportOutcome;
+use super::report::{ImportOutcome, ImportReport};
 use super::risk::{ImportRisk, RiskFinding};
 use super::shell::run_command;
 use super::stage::ImportStage;
@@ -23,14 +25,14 @@ const MAY_STILL_SWITCH: &str = "if the import was ended with kill -9, its comman
                                 ended, or it will send programs to kunci after the names are open";
 
 /// `--abort`.
-pub(super) fn run(run: &ImportRun<'_>) -> Result<ImportOutcome, Failure> {
+pub(super) fn run(run: &ImportRun<'_>, address: OldAddress) -> Result<ImportReport, Failure> {
     let phase = match run.steps.check() {
         Ok(body) => body.phase,
         // These names couldn't begin an import, so they have none that is unfinished.
         Err(failure) if failure.code == Some(Code::UnsafeChange) => ImportPhase::Absent,
         // The protocol may have been switched off since the import began.
         Err(failure) if failure.code == Some(Code::NotEnabled) => {
-            return open_when_unused(run).map(|()| ImportOutcome::Aborted);
+            return open_when_unused(run).map(|()| ImportReport::empty(ImportOutcome::Aborted));
         }
         Err(failure) => return Err(failure),
     };
@@ -38,11 +40,15 @@ pub(super) fn run(run: &ImportRun<'_>) -> Result<ImportOutcome, Failure> {
         ImportPhase::Running | ImportPhase::Deleting => {
             run.progress.enter(ImportStage::Closed);
             run.output.say(MAY_STILL_SWITCH);
-            take_way_back(run, || ()).map(|()| ImportOutcome::Aborted)
+            let check = CutOffLocks::take_from(&mut run.steps.survey_of_nodes()?.memo).check(run, address);
+            take_way_back(run, check.lost.as_deref(), || ())?;
+            let mut report = ImportReport::empty(ImportOutcome::Aborted);
+            report.notes = check.notes();
+            Ok(report)
         }
         ImportPhase::Finished => Err(too_late(run)),
         ImportPhase::Absent => match run.steps.survey_of_nodes()?.unfinished_import {
-            None => Ok(ImportOutcome::NothingToAbort),
+            None => Ok(ImportReport::empty(ImportOutcome::NothingToAbort)),
             Some(other) => Err(refused(format!(
                 "there is nothing to abort for these names, but an import from {other} is unfinished: to abort that one, give its \
                  system, prefixes and databases"
@@ -51,11 +57,17 @@ pub(super) fn run(run: &ImportRun<'_>) -> Result<ImportOutcome, Failure> {
     }
 }
 
-/// Runs the command of `--switch-back` if there is one, calls `switched_back`, and aborts the unfinished import.
-pub(super) fn take_way_back(run: &ImportRun<'_>, switched_back: impl FnOnce()) -> Result<(), Failure> {
+/// Runs the command of `--switch-back` if there is one, calls `switched_back`, and aborts the unfinished import. `lost` describes
+/// the locks that have ended at the old server.
+pub(super) fn take_way_back(
+    run: &ImportRun<'_>,
+    lost: Option<&str>,
+    switched_back: impl FnOnce(),
+) -> Result<(), Failure> {
     let earlier = note_earlier_import(run, run.steps.survey_of_nodes()?.earlier_prefix());
     if run.args.switch_back.is_some() {
         run.args.risks.judge(earlier.as_slice(), run.output)?;
+        lost.map_or(Ok(()), |lost| check_clients_have_stopped(run, lost))?;
     }
     // A new run keeps another command from finishing the import after the address was switched back.
     if run.steps.take_over()?.phase == ImportPhase::Finished {
@@ -64,6 +76,20 @@ pub(super) fn take_way_back(run: &ImportRun<'_>, switched_back: impl FnOnce()) -
     switch_back(run)?;
     switched_back();
     open_when_unused(run)
+}
+
+/// Refuses while clients wait at kunci, since some of them may believe in a lock that has ended.
+fn check_clients_have_stopped(run: &ImportRun<'_>, lost: &str) -> Result<(), Failure> {
+    if run.args.risks.has(ImportRisk::LostLocks) || run.args.risks.has(ImportRisk::NewClients) {
+        return Ok(());
+    }
+    let Some(client) = clients_that_stay(run)?.into_iter().next() else { return Ok(()) };
+    Err(refused(format!(
+        "{lost}\n{client}\nthe address isn't switched back, because a client that returns to a lock which has ended may work beside the \
+         next holder: stop the holders and waiters of those locks, and repeat this command; if only other clients are left at kunci, \
+         add {}",
+        ImportRisk::LostLocks.flag()
+    )))
 }
 
 /// Keeps the command from advising a switch back that may undo a finished import, and returns that risk.
@@ -91,7 +117,7 @@ fn switch_back(run: &ImportRun<'_>) -> Result<(), Failure> {
 
 fn open_when_unused(run: &ImportRun<'_>) -> Result<(), Failure> {
     run.output.say("checking that no client asks kunci for the names");
-    let (began, mut seen) = (now(), Vec::new());
+    let mut seen = Vec::new();
     match probe_once(run)? {
         Some(ProbeEnd::Arrived) => {
             seen.push("a request for the names has come to kunci while the probe ran".to_owned());
@@ -101,26 +127,30 @@ fn open_when_unused(run: &ImportRun<'_>) -> Result<(), Failure> {
         }
         Some(ProbeEnd::Succeeded) | None => {}
     }
-    while seen.is_empty() {
-        let Some(body) = run.steps.arrivals()? else {
-            seen.push(OLD_NODES.to_owned());
-            break;
-        };
+    if seen.is_empty() {
+        seen = clients_that_stay(run)?;
+    }
+    let findings: Vec<_> = seen.into_iter().map(|seen| ImportRisk::NewClients.seen(seen)).collect();
+    run.args.risks.judge(&findings, run.output)?;
+    run.steps.remember(ImportMemo::default())?;
+    open(run)
+}
+
+/// Gives the clients of the names some time to leave kunci, and describes those that haven't.
+fn clients_that_stay(run: &ImportRun<'_>) -> Result<Vec<String>, Failure> {
+    let began = now();
+    loop {
+        let Some(body) = run.steps.arrivals()? else { return Ok(vec![OLD_NODES.to_owned()]) };
         let longest_pause = body.nodes.iter().map(|node| node.longest_pause_ms).max().unwrap_or(0);
         let by_rhythm = Duration::from_millis(2 * longest_pause).clamp(QUIET_FOR, QUIET_FOR_MAX);
         let quiet_for = run.args.quiet_for.unwrap_or(by_rhythm);
         let clients = remaining_clients(&body, quiet_for);
         let is_late = since(began) > quiet_for + CLOSED_WITHIN;
         if clients.is_empty() || is_late || run.args.risks.has(ImportRisk::NewClients) {
-            seen = clients;
-            break;
+            return Ok(clients);
         }
         std::thread::sleep(ASK_EVERY);
     }
-    let findings: Vec<_> = seen.into_iter().map(|seen| ImportRisk::NewClients.seen(seen)).collect();
-    run.args.risks.judge(&findings, run.output)?;
-    run.steps.remember(ImportMemo::default())?;
-    open(run)
 }
 
 fn remaining_clients(body: &ArrivalsBody, quiet_for: Duration) -> Vec<String> {

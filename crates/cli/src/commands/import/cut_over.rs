@@ -1,15 +1,16 @@
 //! The seven steps of an import. Those that can't be undone, raising the tokens and opening the names, come after all proofs.
 
 use super::address::OldAddress;
-use super::args::ImportArgs;
 use super::arrivals::{ASK_EVERY, ArrivalCheck, NewWay};
+use super::cut_off::CutOffLocks;
 use super::old_server::{LOOK_EVERY, OldActivity, OldServer, RenewedLock, refused, shown, shown_names};
 use super::quiet::{QuietCheck, QuietVerdict};
+use super::read::read_old_server;
 use super::report::{ImportOutcome, ImportReport, NOTHING_TO_COPY};
 use super::risk::{ImportRisk, RiskFinding};
 use super::shell::run_command;
 use super::stage::ImportStage;
-use super::{ImportRun, abort, etcd, redis, repeat, zookeeper};
+use super::{ImportRun, abort, repeat};
 use crate::commands::token_floor::SAVE_BACKUP;
 use crate::exit::Failure;
 use crate::text::duration::as_ms;
@@ -44,8 +45,13 @@ struct CutOver<'a> {
     /// The prefixes that programs were seen to use.
     awaited: BTreeSet<String>,
     watched: Duration,
+    /// Whether the switch has succeeded, after which the steps themselves read the old server.
+    is_past_switch: bool,
+    /// Since when holders may have been unable to renew.
+    paused_at: Instant,
     /// What the nodes keep for the next attempt.
     memo: ImportMemo,
+    cut_off: CutOffLocks,
 }
 
 pub(super) fn run(run: &ImportRun<'_>, address: OldAddress) -> Result<ImportReport, Failure> {
@@ -54,7 +60,7 @@ pub(super) fn run(run: &ImportRun<'_>, address: OldAddress) -> Result<ImportRepo
     if checked.phase == ImportPhase::Finished {
         return repeat::run(run, address);
     }
-    let (is_resumed, history) = (checked.phase != ImportPhase::Absent, steps.survey_of_nodes()?);
+    let (is_resumed, mut history) = (checked.phase != ImportPhase::Absent, steps.survey_of_nodes()?);
     let earlier_prefix = history.earlier_prefix();
     // After an import from the same server, the address is almost certainly the same too.
     let same = history.earlier_imports.iter().find(|earlier| earlier.old_server == address.authority);
@@ -72,6 +78,7 @@ pub(super) fn run(run: &ImportRun<'_>, address: OldAddress) -> Result<ImportRepo
     let is_recalled = is_resumed && history.memo.old_server == address.authority;
     let memo = ImportMemo { old_server: address.authority.clone(), earlier_prefix, ..ImportMemo::default() };
     let (mut old, is_switched) = (read_old_server(args, address)?, is_recalled && history.has_clients);
+    let cut_off = Some(CutOffLocks::take_from(&mut history.memo)).filter(|_| is_switched).unwrap_or_default();
     if is_recalled {
         old.recall(&history.memo, is_switched);
     }
@@ -80,7 +87,19 @@ pub(super) fn run(run: &ImportRun<'_>, address: OldAddress) -> Result<ImportRepo
         return Ok(report);
     }
     let (awaited, watched) = Default::default();
-    let mut cut_over = CutOver { run, old, began, is_resumed, is_switched, awaited, watched, memo };
+    let mut cut_over = CutOver {
+        run,
+        old,
+        began,
+        is_resumed,
+        is_switched,
+        awaited,
+        watched,
+        is_past_switch: false,
+        paused_at: began,
+        memo,
+        cut_off,
+    };
     let findings = cut_over.examine(has_old_tls, undoes_earlier)?;
     let mut report =
         ImportReport::of(&cut_over.old.contents(now()), &room).with_risks(&findings, &args.risks);
@@ -91,17 +110,6 @@ pub(super) fn run(run: &ImportRun<'_>, address: OldAddress) -> Result<ImportRepo
     report.notes.iter().for_each(|note| output.say(note));
     args.risks.judge(&findings, output)?;
     Ok(cut_over.carry_out()?.with_risks(&findings, &args.risks))
-}
-
-pub(super) fn read_old_server(args: &ImportArgs, address: OldAddress) -> Result<Box<dyn OldServer>, Failure> {
-    let (prefixes, has_other_clients) = (args.prefixes(), args.risks.has(ImportRisk::OtherUse));
-    Ok(match args.system {
-        OldSystem::Redis => Box::new(redis::OldRedis::read(address, prefixes, has_other_clients)?),
-        OldSystem::Etcd => Box::new(etcd::OldEtcd::read(address, prefixes)?),
-        OldSystem::ZooKeeper => {
-            Box::new(zookeeper::OldZooKeeper::read(address, prefixes, has_other_clients)?)
-        }
-    })
 }
 
 impl CutOver<'_> {
@@ -167,8 +175,24 @@ impl CutOver<'_> {
     /// Leaves what is known of the old server for the next attempt.
     fn remember(&mut self) -> Result<(), Failure> {
         (self.memo.holders, self.memo.quiet_for_ms) = (self.old.holders(), as_ms(self.old.quiet_for()));
-        self.memo.holders.truncate(MEMO_HOLDERS_MAX);
-        self.run.steps.remember(self.memo.clone())
+        self.send_memo()
+    }
+
+    /// Sends the memo with the locks of the last reading, which only `--abort` needs.
+    fn send_memo(&self) -> Result<(), Failure> {
+        let mut memo = self.memo.clone();
+        memo.holders.extend(self.cut_off.entries(&*self.old, self.paused_at));
+        memo.holders.truncate(MEMO_HOLDERS_MAX);
+        self.run.steps.remember(memo)
+    }
+
+    /// Brings the memo's locks up to date when the names stay closed, since clients have come and gone until the switch.
+    fn remember_locks(&mut self) {
+        self.cut_off.before_reading(&*self.old, self.paused_at);
+        // After a failed reading the memo keeps the earlier locks.
+        if self.is_past_switch || self.old.look().is_ok() {
+            drop(self.send_memo());
+        }
     }
 
     fn carry_out(&mut self) -> Result<ImportReport, Failure> {
@@ -184,7 +208,10 @@ impl CutOver<'_> {
         if begun.phase == ImportPhase::Finished {
             return Ok(ImportReport::empty(ImportOutcome::ImportedBefore));
         }
-        let paused_at = if self.is_resumed { self.began } else { now() };
+        if !self.is_resumed {
+            self.paused_at = now();
+        }
+        let paused_at = self.paused_at;
         let report = self
             .prove_and_copy(&begun, paused_at)
             .map_err(|failure| self.stop(failure, begun.run, paused_at))?;
@@ -212,10 +239,13 @@ impl CutOver<'_> {
         self.memo.awaited_prefixes = Vec::from_iter(self.awaited.iter().cloned());
         self.remember()?;
         self.switch(paused_at)?;
+        self.is_past_switch = true;
 
         output.say("5/7 checking that the old server is quiet, and that clients arrive at kunci");
         let mut arrivals = ArrivalCheck::new(self.run, &self.awaited, paused_at, self.watched);
+        self.cut_off.before_reading(&*self.old, paused_at);
         self.old.resume_after_switch()?;
+        self.send_memo()?;
         let quiet_for = args.quiet_for.unwrap_or(self.old.quiet_for());
         if !args.risks.has(ImportRisk::OtherUse) {
             args.risks.judge(&self.other_use()?, output)?;
@@ -377,16 +407,21 @@ impl CutOver<'_> {
     }
 
     /// Takes the way back, if the operator has given its command and no other command has the import now.
-    fn stop(&self, failure: Failure, own_run: u64, paused_at: Instant) -> Failure {
+    fn stop(&mut self, failure: Failure, own_run: u64, paused_at: Instant) -> Failure {
         if failure.code == Some(Code::ChangeInProgress) {
             self.run.progress.enter(ImportStage::TakenOver);
         }
         self.run.progress.set_renewed_locks(self.renewed_locks(paused_at));
-        if !self.find_stage(own_run) || self.run.args.switch_back.is_none() {
+        if !self.find_stage(own_run) {
+            return failure;
+        }
+        if self.run.args.switch_back.is_none() {
+            self.remember_locks();
             return failure;
         }
         let expired = self.expired_locks(paused_at);
         if !expired.is_empty() {
+            self.remember_locks();
             let names = shown_names(expired.iter().map(|lock| &lock.name));
             let text = format!(
                 "{}\nthe address isn't switched back, because {names} expired at the old server during the pause, and would get a \
@@ -395,7 +430,7 @@ impl CutOver<'_> {
             );
             return Failure { text, ..failure };
         }
-        match abort::take_way_back(self.run, || {
+        match abort::take_way_back(self.run, None, || {
             self.run.progress.set_renewed_locks(self.expired_locks(paused_at));
         }) {
             Ok(()) => failure,

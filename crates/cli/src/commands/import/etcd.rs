@@ -9,8 +9,8 @@ mod others;
 
 use super::address::OldAddress;
 use super::old_server::{
-    LOOK_EVERY, OldActivity, OldContents, OldServer, OldUse, OtherNames, QUIET_FOR, RenewedLock, WATCH_MAX,
-    WATCH_MIN, refused, shown, shown_key, warn_unrenewed,
+    LOOK_EVERY, OldActivity, OldContents, OldServer, OldUse, OtherNames, QUIET_FOR, RETURN_WITHIN,
+    RenewedLock, WATCH_MAX, WATCH_MIN, refused, shown, shown_key, warn_unrenewed,
 };
 use super::quiet::ChangeRhythm;
 use super::risk::ImportRisk;
@@ -241,14 +241,15 @@ impl OldEtcd {
 
     /// The leases that a holder keeps alive, or will because they belong to a lock.
     fn held_leases(&self) -> BTreeSet<i64> {
-        let is_held = |kv: &&Kv| {
-            let is_lock = || kv.key.ends_with(format!("/{:x}", kv.lease).as_bytes());
-            self.leases
-                .get(&kv.lease)
-                .is_some_and(|lease| !lease.is_overdue() && (lease.was_renewed() || is_lock()))
-        };
+        let is_held = |kv: &&Kv| self.lease_of_lock(kv).is_some_and(|lease| !lease.is_overdue());
         let held_now = || self.keys.values().filter(is_held).map(|kv| kv.lease).collect();
         self.held_at_switch.clone().unwrap_or_else(held_now)
+    }
+
+    /// The lease of a key, if it was kept alive or the key is in the queue of a lock.
+    fn lease_of_lock(&self, kv: &Kv) -> Option<&WatchedLease> {
+        let is_queued = || kv.key.ends_with(format!("/{:x}", kv.lease).as_bytes());
+        self.leases.get(&kv.lease).filter(|lease| lease.was_renewed() || is_queued())
     }
 
     fn is_silent(&self, lease: &WatchedLease) -> bool {
@@ -435,6 +436,19 @@ impl OldServer for OldEtcd {
             Some(RenewedLock { name: shown_key(&kv.key), end, margin: Duration::ZERO })
         });
         locks.chain(self.expired.iter().cloned()).collect()
+    }
+
+    fn kept_locks(&self, paused_at: Instant) -> BTreeSet<String> {
+        let keys =
+            self.keys.values().filter(|kv| self.lease_of_lock(kv).is_some()).map(|kv| shown_key(&kv.key));
+        let expired = self.expired.iter().filter(|lock| lock.end > paused_at);
+        keys.chain(expired.map(|lock| lock.name.clone())).collect()
+    }
+
+    fn lasting_locks(&self) -> BTreeSet<String> {
+        let lasts = |lease: &WatchedLease| lease.end.start > now() + RETURN_WITHIN;
+        let keys = self.keys.values().filter(|kv| self.leases.get(&kv.lease).is_some_and(lasts));
+        keys.map(|kv| shown_key(&kv.key)).collect()
     }
 
     fn resume_after_switch(&mut self) -> Result<(), Failure> {

@@ -20,6 +20,8 @@ pub(super) const LOOK_EVERY: Duration = Duration::from_millis(50);
 pub(super) const OTHERS_MAX: usize = 100_000;
 /// How many of them are reported as in use.
 pub(super) const OTHERS_SHOWN_MAX: usize = 100;
+/// The least time that a lock must have left, so that its client can renew it after a switch back.
+pub(super) const RETURN_WITHIN: Duration = Duration::from_secs(1);
 const NAMES_SHOWN_MAX: usize = 20;
 
 /// A server whose names have been read once. No call changes its data.
@@ -64,6 +66,12 @@ pub(super) trait OldServer {
     fn renewed_locks(&self) -> Vec<RenewedLock> {
         Vec::new()
     }
+
+    /// The locks and the places in queues that clients have counted on keeping since `paused_at`, with those that have expired.
+    fn kept_locks(&self, paused_at: Instant) -> BTreeSet<String>;
+
+    /// The names that the last read has found, and that won't expire within [`RETURN_WITHIN`] from now.
+    fn lasting_locks(&self) -> BTreeSet<String>;
 
     /// Connects again, since the switch may have taken long.
     fn resume_after_switch(&mut self) -> Result<(), Failure>;

@@ -12,8 +12,8 @@ mod wanted;
 
 use super::address::OldAddress;
 use super::old_server::{
-    LOOK_EVERY, OldActivity, OldContents, OldServer, OldUse, OtherNames, QUIET_FOR, RenewedLock, WATCH_MAX,
-    WATCH_MIN, refused, shown, shown_key, shown_names, warn_unrenewed,
+    LOOK_EVERY, OldActivity, OldContents, OldServer, OldUse, OtherNames, QUIET_FOR, RETURN_WITHIN,
+    RenewedLock, WATCH_MAX, WATCH_MIN, refused, shown, shown_key, shown_names, warn_unrenewed,
 };
 use crate::exit::Failure;
 use crate::output::Output;
@@ -404,6 +404,15 @@ impl OldServer for OldRedis {
             locks.extend(ends.map(|end| RenewedLock { name: shown_place(place), end, margin }));
         }
         locks
+    }
+
+    fn kept_locks(&self, paused_at: Instant) -> BTreeSet<String> {
+        self.renewed_locks().into_iter().filter(|lock| lock.end > paused_at).map(|lock| lock.name).collect()
+    }
+
+    fn lasting_locks(&self) -> BTreeSet<String> {
+        let lasts = |key: &OldKey| key.end.as_ref().is_none_or(|end| end.start > now() + RETURN_WITHIN);
+        self.keys.iter().filter(|(_, key)| lasts(key)).map(|(place, _)| shown_place(place)).collect()
     }
 
     fn resume_after_switch(&mut self) -> Result<(), Failure> {

@@ -2,8 +2,8 @@
 
 use super::ImportRun;
 use super::address::OldAddress;
-use super::cut_over::read_old_server;
 use super::old_server::{LOOK_EVERY, OldActivity, OldServer, WATCH_MIN, refused};
+use super::read::read_old_server;
 use super::report::{ImportOutcome, ImportReport};
 use super::risk::ImportRisk;
 use super::stage::ImportStage;

@@ -154,7 +154,9 @@ impl ImportReport {
             ImportOutcome::ImportedBefore => self.with_notes(
                 "these names were imported before: nothing was changed; --again imports them anew".to_owned(),
             ),
-            ImportOutcome::Aborted => "no import of these names is left, and they are open".to_owned(),
+            ImportOutcome::Aborted => {
+                self.with_notes("no import of these names is left, and they are open".to_owned())
+            }
             ImportOutcome::NothingToAbort => "there is nothing to abort: no import is unfinished".to_owned(),
             ImportOutcome::Checked => {
                 let copies = self.copies.iter().map(|ReportedCopy { name, kind, ttl_ms }| {

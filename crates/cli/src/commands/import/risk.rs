@@ -51,7 +51,8 @@ pub(super) struct AcceptedRisks {
     /// Continue although ZooKeeper locks are held, or an etcd lease expires while the names are closed. Those holders
     /// lose their locks, so each must stop working when it loses its connection or its lease. With Redis and
     /// --switch-back: keep waiting although a lock that its holder was renewing will soon expire at the old server.
-    /// That lock is still copied.
+    /// That lock is still copied. With --abort: run --switch-back although locks have expired at the old server and
+    /// clients still wait at kunci. First stop the holders and waiters of those locks.
     #[arg(long)]
     allow_lost_locks: bool,
     /// With --abort: open the names although clients may still ask kunci for them. A lock can then have one holder at

@@ -54,7 +54,7 @@ pub(super) struct ImportProgress {
     /// Whether a switch back may undo a finished import.
     has_earlier_import: Arc<AtomicBool>,
     /// The locks that a switch back gives a second holder once they have expired at the old server.
-    renewed_locks: Arc<Mutex<Vec<RenewedLock>>>,
+    renewed_locks: Arc<Mutex<Vec<String>>>,
 }
 
 impl ImportProgress {
@@ -106,13 +106,17 @@ impl ImportProgress {
     }
 
     pub(super) fn set_renewed_locks(&self, locks: Vec<RenewedLock>) {
-        *self.renewed_locks.lock().unwrap_or_else(PoisonError::into_inner) = locks;
+        self.set_endangered_locks(locks.into_iter().map(|lock| lock.name));
+    }
+
+    pub(super) fn set_endangered_locks(&self, names: impl Iterator<Item = String>) {
+        *self.renewed_locks.lock().unwrap_or_else(PoisonError::into_inner) = names.collect();
     }
 
     /// Adds to a way back which holders must be stopped.
     fn with_holders(&self, stage: ImportStage, way_back: &str) -> String {
         let locks = self.renewed_locks.lock().unwrap_or_else(PoisonError::into_inner);
-        let names = shown_names(locks.iter().map(|lock| &lock.name));
+        let names = shown_names(locks.iter());
         match stage {
             ImportStage::Closed if !locks.is_empty() => format!(
                 "first stop the holders of {names} and the clients that wait for them, since a lock that has expired at the old \

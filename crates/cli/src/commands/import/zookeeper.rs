@@ -17,7 +17,7 @@ use kunci_api::import::{ImportItem, ImportMemo, OldHolder};
 use kunci_compat::import::VALUE_BYTES_MAX;
 use kunci_compat::zookeeper::reader::{FoundZnode, ZnodeReader};
 use kunci_process::{now, since};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -41,6 +41,8 @@ pub(super) struct OldZooKeeper {
     used: Option<String>,
     /// Whether the operator has said that other programs stay connected.
     has_other_clients: bool,
+    /// The ephemeral znodes that were seen after the switch, whose sessions may have expired since.
+    seen_since_switch: Option<BTreeSet<String>>,
 }
 
 impl OldZooKeeper {
@@ -61,6 +63,7 @@ impl OldZooKeeper {
             quiet_for: QUIET_FOR,
             used: None,
             has_other_clients,
+            seen_since_switch: None,
         };
         old.update()?;
         old.examined_until = old.reader.zxid;
@@ -197,9 +200,19 @@ impl OldServer for OldZooKeeper {
         self.quiet_for = self.quiet_for.max(Duration::from_millis(memo.quiet_for_ms));
     }
 
+    fn kept_locks(&self, _: Instant) -> BTreeSet<String> {
+        self.seen_since_switch.iter().flatten().chain(self.ephemerals()).map(|path| quoted(path)).collect()
+    }
+
+    /// ZooKeeper doesn't tell when a session will expire.
+    fn lasting_locks(&self) -> BTreeSet<String> {
+        self.ephemerals().map(|path| quoted(path)).collect()
+    }
+
     fn resume_after_switch(&mut self) -> Result<(), Failure> {
         let seen = self.reader.zxid;
         (self.reader, self.switched_at) = (connect(&self.address)?, now());
+        self.seen_since_switch = Some(self.ephemerals().cloned().collect());
         self.reader.sync().map_err(|error| self.address.failure(&error))?;
         if self.reader.zxid < seen {
             return Err(refused(format!(
@@ -212,6 +225,10 @@ impl OldServer for OldZooKeeper {
 
     fn look(&mut self) -> Result<OldActivity, Failure> {
         let (waited, changed) = (since(self.switched_at), self.update()?);
+        if let Some(mut seen) = self.seen_since_switch.take() {
+            seen.extend(self.ephemerals().cloned());
+            self.seen_since_switch = Some(seen);
+        }
         // Sessions expire at a tick, which is by default a twentieth of the longest timeout.
         let expired_after = self.reader.timeout_max * 11 / 10 + QUIET_FOR;
         Ok(match (changed.first(), self.ephemerals().next()) {
