@@ -5,6 +5,7 @@ pub(crate) mod backup;
 pub(crate) mod codec;
 pub(crate) mod frozen;
 pub(crate) mod merge;
+pub(crate) mod restore_tokens;
 pub(crate) mod salvage;
 pub(crate) mod snapshot;
 pub(crate) mod unchanged;

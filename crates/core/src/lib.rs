@@ -21,6 +21,7 @@ mod state;
 
 pub use interface::codec::{DecodeError, ENTRY_FORMAT, SNAPSHOT_FORMAT};
 pub use interface::frozen::{FrozenRead, LARGE_REQUEST_NAMES};
+pub use interface::restore_tokens::{RestoreDoubt, RestoreInputs, RestoredKind};
 pub use interface::salvage::UnappliedEffects;
 pub use interface::snapshot::{Restore, Snapshot};
 pub use records::closure::CLOSURES_MAX;

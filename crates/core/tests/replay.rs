@@ -156,6 +156,21 @@ fn a_restore_keeps_keys_without_an_end_and_raises_a_counter_above_all_that_it_ma
 }
 
 #[test]
+fn a_later_restore_gives_a_higher_counter_however_many_events_lie_between_the_backups() {
+    let first = ["0 take-over & level 4", "0 txn a then put:fence:#1:endless"];
+    let older = table_after(&first);
+    let newer = table_after(&[first[0], first[1], "0 txn a then put:a:v:9s put:b:v:9s put:c:v:9s"]);
+    let counter = |backup: &LockTable, revision| {
+        let restored = backup.after_restore(Revision::new(revision).unwrap(), CloseFor::from_ms(0));
+        restored.counters().next().unwrap().1
+    };
+    assert_eq!(
+        [counter(&older, 1_000), counter(&newer, 1_001), counter(&older, 1_002)],
+        [1_000, 1_001, 1_002]
+    );
+}
+
+#[test]
 fn a_restore_marks_a_number_that_may_be_a_counter_with_the_new_revision() {
     let table = table_after(&[
         "0 take-over & level 7",

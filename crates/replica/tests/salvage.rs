@@ -129,7 +129,9 @@ fn salvaged(directory: &TempDir) -> (Backup, Salvage) {
 
 async fn restored(backup: &Backup, close_ms: Option<u64>) -> (RestoredCluster, TempDir) {
     let directory = kunci_harness::tempdir();
-    let options = RestoreOptions { close_for: close_ms.map(CloseFor::from_ms), ..RestoreOptions::default() };
+    // The entries have times in 1970, so their tokens may be ahead of the clock.
+    let (close_for, token_floor) = (close_ms.map(CloseFor::from_ms), Some(Revision::ZERO));
+    let options = RestoreOptions { close_for, token_floor, ..RestoreOptions::default() };
     (backup.restore(directory.path(), options).await.unwrap(), directory)
 }
 

@@ -28,7 +28,7 @@ use signals::NodeSignals;
 use std::sync::Arc;
 use tracing::error;
 
-pub use check::check_files;
+pub use check::{check_start, check_start_after_restore};
 pub use inputs::{Founding, NodeInputs, StopSignals};
 pub use reload::ReadSettings;
 pub use secrets::{leave_no_core, make_files_private};
@@ -92,9 +92,7 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<A
             return NodeEnd::NotStarted;
         }
     };
-    let tls =
-        listening::client_tls(settings).and_then(|clients| Ok((clients, listening::security(settings)?)));
-    let (clients, security) = match tls {
+    let (clients, security) = match listening::tls(settings) {
         Ok(tls) => tls,
         Err(why) => {
             error!("{why}");

@@ -99,6 +99,11 @@ impl PeerEndpoint {
         Dialer::new(self.network.clone(), self.security.clone(), me, roster)
     }
 
+    /// How its connections are protected.
+    pub fn security(&self) -> &PeerSecurity {
+        &self.security
+    }
+
     /// Checks that the certificate, if there is one, names `node_id`.
     ///
     /// # Errors

@@ -60,8 +60,9 @@ impl Machines {
             self.start(step.machine, &command);
             return String::new();
         }
+        // Run as it stands, the command would stop the nodes of all machines and of other tests.
         if let Some(signal) =
-            command.strip_suffix(" $(pidof kunci)").and_then(|kill| kill.strip_prefix("kill -"))
+            command.strip_suffix(" -f '^kunci server'").and_then(|kill| kill.strip_prefix("pkill -"))
         {
             self.stop(step.machine, signal);
             return String::new();
@@ -144,7 +145,7 @@ fn word_after<'a>(command: &'a str, flag: &str) -> &'a str {
 fn every_command_in_operations_does_what_it_shows() {
     let operations = include_str!("../../../docs/operations.md");
     let security = include_str!("../../../docs/security.md").replace("db1:7400", "10.5.0.1:7400");
-    // `secured::members` runs the last section.
+    // `secured::recovery` runs the last section.
     let recovery =
         include_str!("../../../docs/lost-quorum.md").split_once("\n## Restore a secured cluster\n");
     // Each part goes on with the machines that the part before has left.

@@ -37,12 +37,12 @@ enum BackupCommand {
     Verify(VerifyArgs),
     /// Make the data directory of a new cluster from a backup, when the old cluster is permanently lost.
     ///
-    /// Stop all nodes of the old cluster first. Then restore on one machine only, start its node, and add the other
+    /// Stop all nodes of the old cluster first. Then restore on any one machine, start its node, and add the other
     /// nodes with `kunci cluster add`. See docs/lost-quorum.md.
     ///
-    /// The new cluster has a new id, and its fencing tokens are larger than the old cluster's. It has the policy,
-    /// callers, access tokens and closures of the backup. Nobody holds a lock in the new cluster, and it grants no lock
-    /// until the old holders' leases should have ended.
+    /// The new cluster has a new id, and its fencing tokens are larger than the old cluster's, and than those of earlier
+    /// restores. It has the policy, callers, access tokens and closures of the backup. Nobody holds a lock in the new
+    /// cluster, and it grants no lock until the old holders' leases should have ended.
     ///
     /// Example, if no client uses a TTL above 5 minutes:
     ///

@@ -2,7 +2,9 @@
 
 use kunci_harness::Cluster;
 use kunci_harness::cluster::acquire;
+use kunci_harness::processes::{Background, kunci, run};
 use serde_json::{Value, json};
+use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -93,4 +95,53 @@ fn a_restore_takes_directory_and_mode_from_the_settings_unless_flags_give_them()
     assert_eq!(restore(settings, &[]), json!([0, "one", "priority"]));
     assert_eq!(restore(settings, &["--data", "two", "--replication", "quorum"]), json!([0, "two", "quorum"]));
     assert!(directory.path().join("one/snapshots").is_dir());
+}
+
+#[test]
+fn config_check_and_restore_succeed_only_if_the_node_starts() {
+    let directory = kunci_harness::tempdir();
+    let path = |name: &str| directory.path().join(name);
+    let backup = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/upgrade/0.2.0/backup");
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let command = |words: &str| {
+        let mut command = kunci(None, &format!("{words} --config kunci.toml"));
+        command.current_dir(&directory);
+        command
+    };
+    let settings = |listen: &str, more: &str| {
+        let text = format!("data = 'data'\nlisten = '{listen}'\npeer = '127.0.0.1:0'\n{more}");
+        std::fs::write(path("kunci.toml"), text).unwrap();
+    };
+    let assert_fail = |commands: &[&str], why: &str| {
+        for words in commands {
+            let ran = run(&mut command(words));
+            assert!(ran.code != Some(0) && ran.stderr.contains(why), "{words}: {ran:?}");
+        }
+    };
+    let (restore, any) = (format!("backup restore {backup} --move-old-data"), "127.0.0.1:0");
+    let all = ["config check", "server", &restore];
+
+    settings(any, "node_token_file = 'removed'");
+    for words in [&restore, "config check"] {
+        assert_eq!(run(&mut command(words)).code, Some(0), "{words}");
+    }
+    let node = Background::start(command("server"));
+    node.until_said("node 1 of cluster");
+    assert_eq!(run(&mut command("config check")).code, Some(0));
+    drop(node);
+
+    let in_use = taken.local_addr().unwrap().to_string();
+    for (listen, more, why) in [
+        (&*in_use, "", "already in use"),
+        (any, "tls_cert = 'missing'\ntls_key = 'missing'", "missing"),
+        (any, "log_level = 'loud'", "expected error, warn"),
+    ] {
+        settings(listen, more);
+        assert_fail(&all, why);
+    }
+    settings(any, "");
+    std::fs::remove_dir_all(path("data/snapshots")).unwrap();
+    assert_fail(&all[..2], "there is no snapshot");
+    std::fs::remove_file(path("data/identity")).unwrap();
+    assert_fail(&all[..2], "identity");
 }

@@ -3,7 +3,7 @@
 //! Holders of the lost cluster may still be working, so resources start closed.
 
 use crate::records::access::AccessState;
-use crate::records::cell::{LEVEL_OF_RECOVERY, SavedBackup};
+use crate::records::cell::{LEVEL_OF_RECOVERY, LOST_REVISIONS, SavedBackup};
 use crate::records::closure::{ClosureRecord, RESTORE_CLOSURE};
 use crate::records::head::Head;
 use crate::records::key::ValueTag;
@@ -35,7 +35,8 @@ impl LockTable {
             federation: self
                 .federation()
                 .filter(|view| !view.others().is_empty())
-                .map(|view| view.after_restore(skipped).into()),
+                // No lost cell is further ahead of the others, and the skip to the clock would double their revisions.
+                .map(|view| view.after_restore(skipped.min(LOST_REVISIONS)).into()),
             last_backup: self
                 .federation()
                 .filter(|view| self.feature_level() >= LEVEL_OF_RECOVERY && !view.others().is_empty())
@@ -66,7 +67,12 @@ impl LockTable {
         let mut table = Self::of(head, without_logins(&self.access), RecordStore::default());
         let records = self.store.records();
         records.all_holdings().for_each(|holding| table.put_holding(&self.delay_of_holding(holding)));
-        records.all_keys().for_each(|key| table.put_restored(self.restored_key(key, skipped)));
+        for key in records.all_keys() {
+            // A counter goes on at the new revision at least. So a later restore is ahead with its counters too, whatever its backup.
+            let behind =
+                number(&key.value).map_or(0, |number| revision.get().saturating_sub(number.unsigned_abs()));
+            table.put_restored(self.restored_key(key, skipped.max(behind)));
+        }
         for (lock, delay) in self.delays_of_locks() {
             if table.store.occupants(&lock).is_none() {
                 table.put_holding(&delay);

@@ -11,12 +11,15 @@ use crate::replica_parts::{ReplicaParts, SlowRequests};
 use crate::replication::Replication;
 use crate::requests::batcher::Batcher;
 use crate::state_machine::{MachineState, StateMachine};
-use crate::storage::data_directory::{DataDirectory, Expected, Identity, Stores, identity_file};
+use crate::storage::backup::{give_id, has_never_run};
+use crate::storage::data_directory::{DataDirectory, Expected, Identity, Stores, identity_file, inspect};
 use crate::storage::disk::DiskHealth;
 use futures::future::BoxFuture;
 use kunci_process::files;
-use kunci_transport::{Dialer, Incoming, IncomingConnections, Invited, LocalNode, PeerEndpoint, Roster};
-use kunci_types::Revision;
+use kunci_transport::{
+    Dialer, Incoming, IncomingConnections, Invited, LocalNode, PeerEndpoint, PeerSecurity, Roster,
+};
+use kunci_types::{NodeId, Revision};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::mpsc;
@@ -36,10 +39,31 @@ impl Replica {
     /// # Errors
     /// When there is none, or the directory can't be used as it is.
     pub async fn open(config: ReplicaConfig, endpoint: PeerEndpoint) -> Result<Self, OpenError> {
-        let directory = DataDirectory::open_existing(&config.data)?;
-        check_fits(&config, directory.identity())?;
+        let mut directory = DataDirectory::open_existing(&config.data)?;
+        let node_id = id_at_start(&config, endpoint.security(), directory.identity())?;
+        if node_id != directory.identity().node_id {
+            give_id(&mut directory, node_id).await?;
+        }
         endpoint.check_is_for(directory.identity().id_in_certificate)?;
         start(config, endpoint, directory, Founded::Earlier).await
+    }
+
+    /// Runs the checks of [`Self::open`], or those of a new node's directory, and changes nothing. A node may be running there.
+    ///
+    /// # Errors
+    /// The error with which the directory or the certificate would be refused.
+    pub fn check_opens(config: &ReplicaConfig, security: &PeerSecurity) -> Result<(), OpenError> {
+        inspect(&config.data)?.map_or(Ok(()), |identity| id_at_start(config, security, &identity).map(drop))
+    }
+
+    /// The id that this node takes in a restored directory: its place in a priority cluster, or else the id in its certificate.
+    ///
+    /// # Errors
+    /// When it has no such place, or no certificate for that id.
+    pub fn id_after_restore(config: &ReplicaConfig, security: &PeerSecurity) -> Result<NodeId, OpenError> {
+        let node_id = config.id_by_peers()?.map_or_else(|| security.named_id(FOUNDER), Ok)?;
+        security.check_names(node_id)?;
+        Ok(node_id)
     }
 
     /// Forms a new cluster, whose tokens are all larger than `token_floor`, with this node as its first member.
@@ -96,18 +120,29 @@ async fn new_directory(data: &Path, expected: Expected) -> Result<DataDirectory,
     Ok(DataDirectory::open(data, expected).await?)
 }
 
-/// Checks that the settings match the directory's replication mode and node id, which never change. A member of a quorum that
-/// served alone would break every guarantee, and a node at another position in `peers` would grant another node's tokens.
-fn check_fits(config: &ReplicaConfig, identity: &Identity) -> Result<(), OpenError> {
+/// The id with which the node runs on a directory with this identity.
+///
+/// The settings must match the directory's replication mode and node id, which never change once a node has run. A member of a quorum
+/// that served alone would break every guarantee, and a node at another position in `peers` would grant another node's tokens.
+fn id_at_start(
+    config: &ReplicaConfig,
+    security: &PeerSecurity,
+    identity: &Identity,
+) -> Result<NodeId, OpenError> {
     let (directory, expected) = (config.data.clone(), config.replication.name());
     if identity.replication != expected {
         return Err(OpenError::OtherReplicationMode { directory, found: identity.replication, expected });
     }
-    match config.id_by_peers()? {
+    let fits = match config.id_by_peers()? {
         Some(place) if place != identity.node_id => {
             Err(OpenError::OtherPlace { directory, found: identity.node_id, place })
         }
-        Some(_) | None => Ok(()),
+        Some(_) | None => security.check_names(identity.id_in_certificate).map_err(OpenError::from),
+    };
+    match fits {
+        Ok(()) => Ok(identity.node_id),
+        Err(_) if has_never_run(&config.data) => Replica::id_after_restore(config, security),
+        Err(error) => Err(error),
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! A backup is a snapshot file with another header. It contains no members and no log; a restored cluster has its own.
 
+mod first_state;
 mod restore;
 mod salvage;
 
@@ -18,6 +19,7 @@ use std::mem;
 use tokio::sync::mpsc;
 
 pub use crate::storage::replay::is_panic_caught;
+pub(crate) use first_state::{give_id, has_never_run};
 pub use restore::{RestoreError, RestoreOptions, RestoredCluster};
 pub(crate) use salvage::BLOCK_BITS;
 pub use salvage::{OtherEvidence, Salvage, SalvageError};

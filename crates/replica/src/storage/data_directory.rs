@@ -8,6 +8,7 @@ mod durable;
 mod error;
 mod filled;
 mod identity;
+mod inspect;
 mod lock;
 mod private;
 
@@ -20,10 +21,12 @@ pub(crate) use error::doing;
 pub use error::{DirectoryError, IF_NO_NODE_STARTS};
 pub use identity::{DIRECTORY_FORMAT, Identity};
 pub(crate) use identity::{Started, draw_cluster_id, identity_file};
+pub(crate) use inspect::inspect;
 use kunci_process::files::{self, Files};
 use kunci_transport::ClusterId;
 use kunci_types::{LogIndex, NodeId, ReplicationMode, Revision};
 use lock::DirectoryLock;
+pub(crate) use private::OLD_DATA;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -127,30 +130,37 @@ impl DataDirectory {
             // After a crash between the first vote and its record in the identity file, that record is still missing.
             started.note().await?;
         } else {
-            self.check_is_new(last.map(|last| LogIndex::new(last.index)), &snapshots_directory)?;
+            check_is_new(&**files, &self.path, &self.identity, last.map(|last| LogIndex::new(last.index)))?;
         }
         let (cluster_id, purged) = (self.identity.cluster_id, purged.map(|purged| purged.index));
         let snapshots = SnapshotStore::open(&snapshots_directory, cluster_id, purged).await?;
         Ok(Stores { log: log.with_started(started), snapshots })
     }
 
-    /// A log without a vote is correct only in a directory that was never used.
-    fn check_is_new(
-        &self,
-        last_index: Option<LogIndex>,
-        snapshots_directory: &Path,
-    ) -> Result<(), DirectoryError> {
-        let found = if let Some(last_index) = last_index {
-            format!("entries up to index {last_index} without a vote")
-        } else if has_snapshots(&*self.files, snapshots_directory)? {
-            "no entry, beside snapshots".to_owned()
-        } else if self.identity.has_started {
-            "no entry at all".to_owned()
-        } else {
-            return Ok(());
-        };
-        Err(DirectoryError::VoteMissing { directory: self.path.clone(), found })
+    /// Makes the directory that of another node. Only a directory whose node has never run may be given one.
+    pub(crate) async fn change_node(&mut self, node_id: NodeId) -> Result<(), DirectoryError> {
+        self.identity = Identity { node_id, id_in_certificate: node_id, ..self.identity };
+        self.identity.write(&*self.files, &self.path).await
     }
+}
+
+/// A log without a vote is correct only in a directory that was never used.
+fn check_is_new(
+    files: &dyn Files,
+    path: &Path,
+    identity: &Identity,
+    last_index: Option<LogIndex>,
+) -> Result<(), DirectoryError> {
+    let found = if let Some(last_index) = last_index {
+        format!("entries up to index {last_index} without a vote")
+    } else if has_snapshots(files, &path.join("snapshots"))? {
+        "no entry, beside snapshots".to_owned()
+    } else if identity.has_started {
+        "no entry at all".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(DirectoryError::VoteMissing { directory: path.to_owned(), found })
 }
 
 async fn new_identity(

@@ -62,21 +62,50 @@ impl SnapshotStore {
         cluster_id: ClusterId,
         purged: Option<u64>,
     ) -> Result<Self, DirectoryError> {
-        let files = files::current();
-        remove_temporaries(&*files, directory)?;
+        remove_temporaries(&*files::current(), directory)?;
+        let (store, FoundSnapshots { whole, damaged }) = Self::read(directory, cluster_id, purged)?;
+        for (path, what) in &damaged {
+            tracing::warn!(file = %path.display(), what, "set a damaged snapshot aside; the log still covers it");
+            let renamed = store.files().rename(path, &aside(path));
+            renamed.map_err(doing("set aside damaged snapshot", path))?;
+        }
+        sync_directory(&**store.files(), directory).await?;
+        *store.newest_slot() = whole.into_iter().next();
+        store.remove_old().map_err(doing("remove old snapshots in", directory))?;
+        Ok(store)
+    }
+
+    /// Fails where [`Self::open`] would refuse the files, and changes nothing.
+    pub(crate) fn check_opens(
+        directory: &Path,
+        cluster_id: ClusterId,
+        purged: Option<u64>,
+    ) -> Result<(), DirectoryError> {
+        Self::read(directory, cluster_id, purged).map(drop)
+    }
+
+    fn read(
+        directory: &Path,
+        cluster_id: ClusterId,
+        purged: Option<u64>,
+    ) -> Result<(Self, FoundSnapshots), DirectoryError> {
         let inner = SnapshotDirectory {
-            files,
+            files: files::current(),
             directory: directory.to_owned(),
             cluster_id,
             newest: Mutex::new(None),
             temporaries: AtomicU64::new(0),
         };
         let store = Self { inner: Arc::new(inner) };
-        let FoundSnapshots { whole, damaged } = store.look_at_files()?;
-        let newest = whole.first().cloned();
-        let covers = newest.as_ref().and_then(|newest| newest.meta.last_log_id).map(|last| last.index);
+        let snapshots = if store.files().exists(directory) {
+            store.look_at_files()?
+        } else {
+            FoundSnapshots { whole: Vec::new(), damaged: Vec::new() }
+        };
+        let covers =
+            snapshots.whole.first().and_then(|newest| newest.meta.last_log_id).map(|last| last.index);
         if purged > covers {
-            let found = match (damaged.first(), covers) {
+            let found = match (snapshots.damaged.first(), covers) {
                 (Some((path, what)), _) => format!("the snapshot {} is damaged ({what})", path.display()),
                 (None, Some(covers)) => format!("the newest snapshot covers only index {covers}"),
                 (None, None) => "there is no snapshot".to_owned(),
@@ -84,15 +113,7 @@ impl SnapshotStore {
             let purged = purged.unwrap_or_default();
             return Err(DirectoryError::SnapshotMissing { directory: directory.to_owned(), purged, found });
         }
-        for (path, what) in &damaged {
-            tracing::warn!(file = %path.display(), what, "set a damaged snapshot aside; the log still covers it");
-            let renamed = store.files().rename(path, &aside(path));
-            renamed.map_err(doing("set aside damaged snapshot", path))?;
-        }
-        sync_directory(&**store.files(), directory).await?;
-        *store.newest_slot() = newest;
-        store.remove_old().map_err(doing("remove old snapshots in", directory))?;
-        Ok(store)
+        Ok((store, snapshots))
     }
 
     /// The file system that holds the files.

@@ -30,15 +30,20 @@ pub(super) enum ListenError {
     Thread(io::Error),
 }
 
+/// Reads the TLS files for clients, and those for members.
+pub(super) fn tls(settings: &Settings) -> Result<(Option<ClientTls>, PeerSecurity), TlsError> {
+    Ok((client_tls(settings)?, security(settings)?))
+}
+
 /// The security of connections between members, from the settings.
-pub(super) fn security(settings: &Settings) -> Result<PeerSecurity, TlsError> {
+fn security(settings: &Settings) -> Result<PeerSecurity, TlsError> {
     let Some(files) = &settings.peer_tls else { return Ok(PeerSecurity::Plain) };
     secrets::look_at(&files.key, &[&files.cert, &files.ca]);
     files.load().map(PeerSecurity::Tls)
 }
 
 /// The TLS for clients, from the settings.
-pub(super) fn client_tls(settings: &Settings) -> Result<Option<ClientTls>, TlsError> {
+fn client_tls(settings: &Settings) -> Result<Option<ClientTls>, TlsError> {
     let Some(files) = &settings.client_tls else { return Ok(None) };
     let public: Vec<&Path> =
         [Some(&files.cert), files.client_ca.as_ref()].into_iter().flatten().map(PathBuf::as_path).collect();
@@ -56,10 +61,7 @@ pub(super) fn open(
     let refused = |source| ListenError::Clients { address: settings.listen, source };
     let listener = kunci_process::listen(settings.listen).map_err(refused)?;
     let listen = listener.address();
-    // A node with TLS between members and a node token waits to be given a cluster even on loopback, so that a local rehearsal
-    // starts as production does.
-    let awaits_operator = !security.can_be_first_node()
-        || (settings.peer_tls.is_some() && settings.http_limits.proof.node_token_file.is_some());
+    let founding = founding(settings, &security);
     let peers = kunci_process::listen(settings.peer)
         .map(|listener| PeerEndpoint::new(listener, security))
         .map_err(|source| ListenError::Peers { address: settings.peer, source })?;
@@ -88,14 +90,23 @@ pub(super) fn open(
         protocols: settings.protocols.clone(),
         http_limits: settings.http_limits.clone(),
         native_limits: settings.native_limits.clone(),
-        founding: match (settings.wait_for_cluster || awaits_operator, settings.is_on_loopback()) {
-            // A node of a priority cluster always waits: its peers may already have issued the tokens that it would start with.
-            _ if settings.replication.peers().is_some() => Founding::WhenAsked,
-            (true, _) => Founding::WhenAsked,
-            (false, true) => Founding::AtOnce,
-            (false, false) => Founding::WhenAskedSinceReachable,
-        },
+        founding,
     })
+}
+
+/// What the node does if its data directory is empty.
+pub(super) fn founding(settings: &Settings, security: &PeerSecurity) -> Founding {
+    // A node with TLS between members and a node token waits to be given a cluster even on loopback, so that a local rehearsal
+    // starts as production does.
+    let awaits_operator = !security.can_be_first_node()
+        || (settings.peer_tls.is_some() && settings.http_limits.proof.node_token_file.is_some());
+    match (settings.wait_for_cluster || awaits_operator, settings.is_on_loopback()) {
+        // A node of a priority cluster always waits: its peers may already have issued the tokens that it would start with.
+        _ if settings.replication.peers().is_some() => Founding::WhenAsked,
+        (true, _) => Founding::WhenAsked,
+        (false, true) => Founding::AtOnce,
+        (false, false) => Founding::WhenAskedSinceReachable,
+    }
 }
 
 fn say(settings: &Settings, listen: SocketAddr, me: &Member) {

@@ -49,7 +49,6 @@ pub(super) struct Logs {
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LogError {
     /// This program was built without the feature `otlp`.
-    #[cfg(not(feature = "otlp"))]
     #[error(
         "--otlp: this kunci was built without it; build it with `--features otlp`, or leave the setting out"
     )]
@@ -58,6 +57,11 @@ pub(super) enum LogError {
     #[cfg(feature = "otlp")]
     #[error("--otlp: {0}")]
     Unusable(String),
+}
+
+/// Fails if [`begin`] would refuse every collector, and one is named.
+pub(super) fn check_collector(collector: Option<&str>) -> Result<(), LogError> {
+    if collector.is_some() && !cfg!(feature = "otlp") { Err(LogError::NotBuilt) } else { Ok(()) }
 }
 
 /// Starts logging. Only the first call in a process has an effect. `collector` is where spans go, and `node` names their source.

@@ -3,8 +3,9 @@
 //! The checks find at the start what would otherwise show as refused connections on all nodes. The key is never kept in a
 //! printable form.
 
-use super::{check_name, words};
-use kunci_tls::{PemFile, TlsError};
+use super::{PeerSecurity, check_name, name_of, words};
+use kunci_tls::{CertificateDescription, PemFile, TlsError};
+use kunci_types::NodeId;
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, TrustAnchor, UnixTime};
@@ -145,6 +146,29 @@ impl TlsFiles {
 
     fn faulty(&self, error: &CertificateError) -> TlsError {
         self.certificate_file().unfit(format!("it {}", kunci_tls::fault(error)))
+    }
+}
+
+impl PeerSecurity {
+    /// The id that this node's certificate names: `preferred`, unless it names only another one.
+    ///
+    /// # Errors
+    /// When it names no node.
+    pub fn named_id(&self, preferred: NodeId) -> Result<NodeId, TlsError> {
+        let Self::Tls(tls) = self else { return Ok(preferred) };
+        self.check_names(preferred).map(|()| preferred).or_else(|error| {
+            let own = tls.inner().files.chain.first().and_then(CertificateDescription::of);
+            own.and_then(|own| own.node_id).filter(|id| *id > 0).map(NodeId::new).ok_or(error)
+        })
+    }
+
+    /// Checks that this node's certificate, if there is one, names `node_id`. That doesn't bind later certificates to the id.
+    ///
+    /// # Errors
+    /// When it is for another name.
+    pub fn check_names(&self, node_id: NodeId) -> Result<(), TlsError> {
+        let Self::Tls(tls) = self else { return Ok(()) };
+        tls.inner().files.check_is_for(&name_of(node_id))
     }
 }
 

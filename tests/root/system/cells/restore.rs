@@ -101,7 +101,7 @@ fn a_root_whose_backup_would_switch_access_off_or_set_counters_back_is_refused()
         let node = restored_node(cells.directory.path(), data, &[]);
         (format!("cells join root {} --replace", node.http()), node)
     };
-    let (join, node) = restored("first", "0s --token-floor 1000000000000000");
+    let (join, node) = restored("first", "0s --token-floor 3000000000000000");
     let join = format!("{join} --access-token-file ops.token");
     cells.fails(1, &join, 1, "the cells require access");
     let joined = super::outdated::replace(&cells, 1, &format!("{join} --accept-outdated-backup"));
@@ -109,5 +109,5 @@ fn a_root_whose_backup_would_switch_access_off_or_set_counters_back_is_refused()
     drop(node);
 
     let (join, _node) = restored("second", "0s");
-    cells.fails(1, &join, 1, "again with --token-floor 1001");
+    cells.fails(1, &join, 1, "again with --token-floor 3001");
 }

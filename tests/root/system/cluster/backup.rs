@@ -66,27 +66,65 @@ fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
     assert_eq!(call(at, "GET", "/events?after=1", None).unwrap().1["code"], "compacted");
 }
 
-/// A second restore doesn't repeat the tokens of the first.
+/// A later restore gives larger tokens, whether its backup is the same, a newer or an older one.
 #[test]
 fn tokens_grow_across_a_kill_of_a_restored_node_and_across_a_second_restore() {
     let directory = tempdir();
-    let (file, data) = (directory.path().join("nightly"), |name: &str| directory.path().join(name));
-    let single = |data: &Path| Node::serving(data, free_port(), &[]);
-    let restore = |name: &str| {
-        done(&format!("backup restore {} --data {} --close-for 0s", file.display(), data(name).display()));
+    let [older, newer, data] = ["older", "newer", "data"].map(|name| directory.path().join(name));
+    let single = || Node::serving(&data, free_port(), &[]);
+    let restore = |file: &Path| {
+        let (file, data) = (file.display(), data.display());
+        done(&format!("backup restore {file} --data {data} --close-for 0s --move-old-data"));
     };
-    let token = |node: &Node, resource: &str| acquire(node.http(), resource, "a")["fencingToken"].as_u64();
-    let old = single(&data("old"));
-    done(&format!("backup save {} --endpoints {}", file.display(), old.http()));
+    let mut tokens = Vec::new();
+    let mut grant = |node: Node| {
+        tokens
+            .push(acquire(node.http(), &format!("r{}", tokens.len()), "a")["fencingToken"].as_u64().unwrap());
+        node.kill();
+    };
+    let old = single();
+    done(&format!("backup save {} --endpoints {}", older.display(), old.http()));
+    // The newer backup's tokens are much higher, as after a restore by release 0.3.0.
+    done(&format!("token-floor {} --endpoints {}", 1_u64 << 41, old.http()));
+    let said =
+        refused(1, &format!("backup restore {} --data {} --move-old-data", older.display(), data.display()));
+    assert!(said.contains("in use"), "{said}");
+    grant(old);
+    done(&format!("backup save {} --data {}", newer.display(), data.display()));
 
-    restore("first");
-    let first = single(&data("first"));
-    let before_kill = token(&first, "a");
-    first.kill();
-    let after_kill = token(&single(&data("first")), "b");
-    restore("second");
+    restore(&older);
+    grant(single());
+    grant(single());
+    for file in [&older, &newer, &older] {
+        restore(file);
+        grant(single());
+    }
 
-    assert!(before_kill < after_kill && after_kill < token(&single(&data("second")), "a"));
+    assert!(tokens.is_sorted_by(|earlier, later| earlier < later), "{tokens:?}");
+    assert_eq!(names_in(&data).iter().filter(|name| name.starts_with("replaced-by-")).count(), 4);
+}
+
+#[test]
+fn a_backup_whose_tokens_are_ahead_of_the_clock_is_restored_only_with_a_floor() {
+    let directory = tempdir();
+    let [old, new, file] = ["old", "new", "saved"].map(|name| directory.path().join(name));
+    let node = Node::serving(&old, free_port(), &[]);
+    done(&format!("backup save {} --endpoints {}", file.display(), node.http()));
+    node.kill();
+    let restore = |data: &Path| format!("backup restore {} --data {}", file.display(), data.display());
+    done(&format!("{} --move-old-data --token-floor {}", restore(&old), 3_u64 << 50));
+    // Only the old directory shows that floor.
+    assert!(json(&format!("{} --move-old-data", restore(&old)))["revision"].as_u64() > Some(3 << 50));
+    assert!(
+        refused(0, &format!("backup save {} --data {}", file.display(), old.display()))
+            .contains("--token-floor")
+    );
+
+    let said = refused(1, &restore(&new));
+
+    assert!(!new.exists());
+    let floor = said.split_once("give --token-floor ").unwrap().1.split(',').next().unwrap();
+    assert!(json(&format!("{} --token-floor {floor}", restore(&new)))["revision"].as_u64() > Some(3 << 50));
 }
 
 #[test]

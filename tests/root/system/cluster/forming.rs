@@ -104,7 +104,7 @@ fn config_check_reads_the_files_that_settings_name() {
         ("lisen = \"x\"".to_owned(), 2, "listen"),
         (format!("tls_cert = {missing:?}\ntls_key = {missing:?}"), 1, &*missing),
         (format!("peer_ca = {missing:?}\npeer_cert = {missing:?}\npeer_key = {missing:?}"), 1, &*missing),
-        (format!("node_token_file = {missing:?}"), 1, &*missing),
+        (format!("node_token_file = {missing:?}"), 0, &*missing),
         ("expect_data = true".to_owned(), 1, "is its volume mounted?"),
     ] {
         let (found, said) = check(&settings);

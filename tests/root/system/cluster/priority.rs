@@ -111,11 +111,11 @@ fn a_client_whose_hello_was_refused_gets_no_lock_without_a_welcome() {
     );
 }
 
-/// Guarantee S2: fencing tokens keep growing, also across a restore.
+/// Guarantee S2: fencing tokens keep growing, also across a restore. Any node of the peers can begin the new cluster.
 #[test]
 fn a_restored_priority_cluster_grants_larger_tokens() {
     let (old, mut new) = (Cluster::of(2).priority().start(), Cluster::of(2).priority().stopped());
-    let [file, data] = [new.directory().join("nightly"), new.data(0)].map(|path| path.display().to_string());
+    let [file, data] = [new.directory().join("nightly"), new.data(1)].map(|path| path.display().to_string());
     done(&format!("close db --reason migration --endpoints {}", old.address(0)));
     done(&format!("backup save {file} --endpoints {}", old.address(1)));
     done(&format!("cluster transfer 2 --endpoints {}", old.address(0)));

@@ -1,9 +1,8 @@
 //! Forming a cluster, replacing its nodes, and bringing it back after a loss.
 
-use super::advice::{messages, runbook, section};
+use super::advice::{messages, runbook};
 use super::site::{HOSTS, Site, days_later, recipe, server};
 use crate::helpers::{has, until_seen};
-use kunci_harness::console::steps;
 use kunci_harness::root;
 
 const AS_NEW: &str = "--expect-data=false --wait-for-cluster";
@@ -102,22 +101,6 @@ fn nodes_are_replaced_and_added_under_a_held_lock() {
 }
 
 #[test]
-fn a_secured_cluster_is_restored_as_the_page_shows() {
-    let mut site = Site::formed("recovery");
-    site.done("kunci backup save nightly.backup");
-    site.nodes.clear();
-    for host in HOSTS {
-        site.done_on(host, &format!("echo 'expect_data = true' >>{host}/kunci.toml"));
-    }
-
-    let page = include_str!("../../../../docs/lost-quorum.md");
-    steps(section(page, "## Restore a secured cluster")).iter().for_each(|step| site.step(step));
-
-    site.until_healthy(3);
-    has(&site.fails("kunci acquire report --try"), "restored from a backup");
-}
-
-#[test]
 fn a_backup_is_saved_and_restored_with_expect_data_and_other_ids() {
     let mut site = Site::formed("restore");
     site.done("kunci acquire held --ttl 10m; kunci exec done --at-least 10m -- true");
@@ -130,13 +113,13 @@ fn a_backup_is_saved_and_restored_with_expect_data_and_other_ids() {
     start_empty(&mut site, "db3");
     let restore =
         site.advised(&site.fails("kunci cluster repair"), "kunci backup restore backup --data db2/data");
-    let restored = site.done_on("db2", &format!("{restore} --close-for 10m"));
-    for (host, id) in [("db2", 1), ("db1", 2)] {
-        site.copy_as_told(&site.follow(&restored, &format!("kunci cert add {host} --id {id}")));
-    }
+    let (is_done, said) = site.run_on("db2", restore);
+    assert!(!is_done && said.contains("--token-floor"), "the backup is from the future: {said}");
+    let restored = site.done_on("db2", &format!("{restore} --close-for 10m --token-floor 5000"));
+    site.copy_as_told(&site.follow(&restored, "kunci cert add db1 --id 4"));
     site.start("db2");
     start_empty(&mut site, "db1");
-    for host in ["db1", "db3"] {
+    for host in ["db3", "db1"] {
         site.follow(&restored, &format!("kunci cluster add {host}:7401 --endpoints db2:7400"));
     }
     site.until_healthy(3);
@@ -158,7 +141,7 @@ fn a_backup_is_saved_and_restored_with_expect_data_and_other_ids() {
     );
     let save = site.advised(&site.run_on("db2", &server("db2")).1, "kunci backup save saved --data db2/data");
     has(&site.done_on("db2", save), "is damaged at byte");
-    site.done_on("db2", "mv db2/data old; kunci backup restore saved --data db2/data");
+    site.done_on("db2", "kunci backup restore saved --data db2/data --move-old-data");
     site.start("db2");
     site.until_says("kunci open --all --endpoints db2:7400", "opened");
     assert!(site.json("kunci acquire last --try --endpoints db2:7400")["fencingToken"].as_u64() > last);

@@ -7,4 +7,5 @@ mod faults;
 mod import;
 mod locks;
 mod members;
+mod recovery;
 mod site;

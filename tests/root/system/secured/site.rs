@@ -77,9 +77,6 @@ impl Site {
         if step.command.starts_with("kunci server") {
             return self.start_as(step.machine, step.command);
         }
-        if step.command == "kill -TERM $(pidof kunci)" {
-            return self.stop(step.machine);
-        }
         match step.command.strip_prefix("sudo systemctl ") {
             Some("start kunci" | "enable --now kunci") => return self.start(step.machine),
             Some("stop kunci") => return self.stop(step.machine),

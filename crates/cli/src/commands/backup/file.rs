@@ -89,6 +89,10 @@ pub(crate) fn report_broken_invariants_as_errors() {
 /// Reads the backup at `path` as [`read`] does, and tries its restore in memory.
 pub(super) fn read_restorable(path: &Path, name: &Path, output: &Output) -> Result<BackupJson, Failure> {
     let (backup, json) = read(path, name, output)?;
+    if backup.is_ahead_of_clock() {
+        let name = name.display();
+        output.say(&format!("{name}: its fencing tokens are ahead of the clock, so its restore as a quorum needs --token-floor"));
+    }
     let failed =
         |error| Failure::new(Exit::Refused, format!("{}: its restore would fail: {error}", name.display()));
     Ok(BackupJson { restored_revision: Some(backup.check_restore().map_err(failed)?.get()), ..json })

@@ -7,17 +7,19 @@ use crate::output::{Output, card};
 use crate::text::duration::{as_ms, human, parse};
 use clap::Args;
 use kunci_api::is_best_effort;
-use kunci_server::backup::RestoreOptions;
-use kunci_server::config::{Layers, Origin, Setting};
-use kunci_server::node::make_files_private;
-use kunci_types::{CloseFor, Policy, ReplicationMode, Revision};
+use kunci_server::backup::{Backup, RestoreOptions, RestoredCluster};
+use kunci_server::config::{ConfigError, Layers, Origin, Setting, Settings};
+use kunci_server::node::{check_start_after_restore, make_files_private};
+use kunci_types::{CloseFor, NodeId, Policy, ReplicationMode, Revision};
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
 
 /// What the nodes' old settings and certificates need.
 const SETTINGS: &str = "Where expect_data is set, start the others this once with --expect-data=false.\n\
-    With TLS, each node's certificate must name its new id: `kunci cert add HOST --id ID` makes another.";
+    With TLS, this node keeps its certificate and takes the id in it. Each other node gets the next id, and its certificate must \
+    name that: `kunci cert add HOST --id ID` makes another.";
 const UNFINISHED_IMPORT: &str = "the backup was saved during an import, whose names stay closed: if that import has finished since, \
     repeating it copies stale locks and counters from the old server, so restore a later backup, or see docs/moving.md";
 
@@ -26,21 +28,26 @@ const UNFINISHED_IMPORT: &str = "the backup was saved during an import, whose na
 pub(super) struct RestoreArgs {
     /// The backup.
     file: PathBuf,
-    /// The data directory of the new cluster's first node. It must be empty or missing.
+    /// The data directory of the new cluster's first node. It must be empty or missing, unless you give --move-old-data.
     #[arg(long, value_name = "DIR", required_unless_present = "config")]
     data: Option<PathBuf>,
-    /// That node's settings file, which gives the data directory and the replication mode. As for the node, flags and environment
-    /// variables override the file, and a relative path starts at the working directory. Run the command as the node's account.
+    /// That node's settings file, which gives the data directory and the replication mode. The command fails if the node couldn't
+    /// start with the files and addresses in it. As for the node, flags and environment variables override the file, and a relative
+    /// path starts at the working directory. Run the command as the node's account.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Move the files of the lost cluster's node into a new directory inside the data directory. That node must be stopped.
+    /// Fencing tokens then continue above that node's too.
+    #[arg(long)]
+    move_old_data: bool,
     /// The replication mode of the new cluster, whichever the old one had: quorum or priority. The default is the mode
     /// in the settings of --config, and otherwise quorum.
     #[arg(
         long = "replication", visible_alias = "agreement", value_parser = replication, value_name = "WORD"
     )]
     replication: Option<ReplicationMode>,
-    /// Make every fencing token larger than N too, at most 2^52. Needed only when the lost cluster was restored from a later
-    /// backup than this one, or when its tokens were raised after this backup.
+    /// Make every fencing token larger than N too, at most 2^52. Tokens continue at the time in microseconds since 1970, so this is
+    /// needed only if that clock is wrong, or if earlier tokens were ahead of it.
     #[arg(long, value_name = "N", value_parser = parse_floor)]
     token_floor: Option<Revision>,
     /// Grant no locks for this long after the new cluster begins to serve. Give your clients' longest TTL plus their lock-delay,
@@ -57,14 +64,24 @@ pub(super) struct RestoreArgs {
     pub(super) json: bool,
 }
 
+/// The new cluster's first node.
+struct FirstNode {
+    data: PathBuf,
+    replication: ReplicationMode,
+    /// Its id, if its settings are known.
+    id: Option<NodeId>,
+}
+
 impl RestoreArgs {
-    /// The data directory and the replication mode of the new node.
-    fn destination(&self) -> Result<(PathBuf, ReplicationMode), Failure> {
+    fn first_node(&self, output: &Output) -> Result<FirstNode, Failure> {
         if let (Some(data), None) = (&self.data, &self.config) {
-            return Ok((data.clone(), self.replication.unwrap_or(ReplicationMode::Quorum)));
+            let replication = self.replication.unwrap_or(ReplicationMode::Quorum);
+            return Ok(FirstNode { data: data.clone(), replication, id: None });
         }
-        // The other settings aren't checked together, because the node may get some of them as flags.
-        let layers = Layers::read(BTreeMap::new(), self.config.clone(), |name| std::env::var_os(name))
+        let data = self.data.clone().map(|data| (Setting::Data, data.into_os_string()));
+        let mode = self.replication.map(|mode| (Setting::Replication, mode.as_str().into()));
+        let flags: BTreeMap<_, _> = data.into_iter().chain(mode).collect();
+        let layers = Layers::read(flags, self.config.clone(), |name| std::env::var_os(name))
             .map_err(|error| Failure::usage(error.to_string()))?;
         let given = |wanted| {
             let found = layers.iter().find_map(|(setting, given)| given.filter(|_| setting == wanted));
@@ -86,10 +103,45 @@ impl RestoreArgs {
         }
         let configured = replication(&mode.text.to_string_lossy())
             .map_err(|why| Failure::usage(format!("replication in {}: {why}", mode.origin)))?;
-        Ok((
-            self.data.clone().unwrap_or_else(|| PathBuf::from(&data.text)),
-            self.replication.unwrap_or(configured),
-        ))
+        let id = check_node_starts(&layers, output)?;
+        Ok(FirstNode { data: PathBuf::from(&data.text), replication: configured, id })
+    }
+}
+
+/// Returns the id that the node will take, if the settings are complete.
+fn check_node_starts(layers: &Layers, output: &Output) -> Result<Option<NodeId>, Failure> {
+    let refused = |exit, why| {
+        Failure::new(exit, format!("nothing was restored, because the node wouldn't start: {why}"))
+    };
+    let settings = match Settings::check(layers) {
+        Ok(settings) => settings,
+        Err(why @ ConfigError::BadValue { .. }) => return Err(refused(Exit::Usage, why.to_string())),
+        // The node may get what is missing as flags, which this command can't see.
+        Err(why) => {
+            output.say(&format!(
+                "the node doesn't start with these settings alone, so their files weren't checked: {why}"
+            ));
+            return Ok(None);
+        }
+    };
+    let (id, warnings) = check_start_after_restore(&settings).map_err(|why| refused(Exit::Refused, why))?;
+    for warning in warnings {
+        output.say(&warning);
+    }
+    Ok(Some(id))
+}
+
+/// Warns if the restored files belong to another account than their directory, as after a restore by root.
+fn check_owner(data: &Path, output: &Output) {
+    let owner = |path: &Path| path.metadata().map(|found| found.uid());
+    if let (Ok(of_directory @ 1..), Ok(of_files)) = (owner(data), owner(&data.join("identity")))
+        && of_directory != of_files
+    {
+        let data = data.display();
+        output.say(&format!(
+            "{data} belongs to user {of_directory}, who can't read the restored files: before the node starts as that user, run \
+             `chown -R {of_directory} {data}`"
+        ));
     }
 }
 
@@ -109,12 +161,15 @@ struct RestoredJson {
     /// Whether it has to join its federation again.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_cell: bool,
+    /// Where the files of the directory's earlier node are.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old_data: Option<String>,
     backup: BackupJson,
 }
 
 /// Checks the whole backup before it touches the directory.
 pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Failure> {
-    let (data, replication) = args.destination()?;
+    let FirstNode { data, replication, id } = args.first_node(output)?;
     let (backup, json) = file::read(&args.file, &args.file, output)?;
     make_files_private();
     let options = RestoreOptions {
@@ -122,9 +177,11 @@ pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Fai
         close_for: args.close_for,
         replication,
         leaves_federation: args.leave_federation,
+        moves_old_data: args.move_old_data,
     };
     let restored = backup.restore(&data, options).await;
     let restored = restored.map_err(|error| Failure::new(Exit::Refused, error.to_string()))?;
+    check_owner(&data, output);
     if args.data.is_none()
         && data.is_relative()
         && let Ok(full) = std::path::absolute(&data)
@@ -134,6 +191,27 @@ pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Fai
             full.display()
         ));
     }
+    say_limits(args, &backup, &restored, output);
+    let body = RestoredJson {
+        data: data.display().to_string(),
+        cluster_id: restored.cluster_id.to_string(),
+        replication: replication.as_str(),
+        revision: restored.revision.get(),
+        close_ms: restored.close_for.as_ms(),
+        stays_closed: backup.stays_closed(),
+        is_cell: restored.is_cell,
+        old_data: Some(restored.old_data(&data))
+            .filter(|old| old.exists())
+            .map(|old| old.display().to_string()),
+        backup: json,
+    };
+    output.answer(&body, |body| human_form(body, id.map_or(1, NodeId::get)))?;
+    Ok(Exit::Done)
+}
+
+/// Says where the closure or the restored numbers may not protect what the operator expects.
+fn say_limits(args: &RestoreArgs, backup: &Backup, restored: &RestoredCluster, output: &Output) {
+    let contents = backup.contents();
     if args.close_for.is_some_and(|chosen| chosen.as_ms() < restored.close_for.as_ms()) {
         output.say(&format!(
             "closed for {}, which is longer than --close-for: the backup shows that an old holder may work for so long",
@@ -148,14 +226,14 @@ pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Fai
             human(session_ms)
         ));
     }
-    if args.close_for.is_none() && json.contents.leases + json.contents.keys > 0 && !backup.stays_closed() {
+    if args.close_for.is_none() && contents.leases + contents.keys > 0 && !backup.stays_closed() {
         output.say(&format!(
             "a lock that was granted after the backup gets a second holder if its TTL is above {}: if clients use longer TTLs, \
              restore again with the longest as --close-for",
             human(restored.close_for.as_ms())
         ));
     }
-    if json.contents.keys > 0 {
+    if contents.keys > 0 {
         output.say(
             "keys with a TTL aren't restored, even if they are counters; the numbers in hashes and sorted sets go on from the backup, \
              so those that were given out after it repeat",
@@ -170,21 +248,9 @@ pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Fai
     if backup.table.unfinished_imports().next().is_some() {
         output.say(UNFINISHED_IMPORT);
     }
-    let body = RestoredJson {
-        data: data.display().to_string(),
-        cluster_id: restored.cluster_id.to_string(),
-        replication: replication.as_str(),
-        revision: restored.revision.get(),
-        close_ms: restored.close_for.as_ms(),
-        stays_closed: backup.stays_closed(),
-        is_cell: restored.is_cell,
-        backup: json,
-    };
-    output.answer(&body, human_form)?;
-    Ok(Exit::Done)
 }
 
-fn human_form(body: &RestoredJson) -> String {
+fn human_form(body: &RestoredJson, node_id: u64) -> String {
     let since = if body.is_cell { "join" } else { "start" };
     let time = match body.stays_closed {
         true => "as the cluster of the backup was,".to_owned(),
@@ -195,11 +261,13 @@ fn human_form(body: &RestoredJson) -> String {
         ("cluster", Some(body.cluster_id.clone())),
         ("tokens", Some(format!("above {}", body.revision))),
         ("closed", (body.close_ms > 0 || body.stays_closed).then_some(closed)),
+        ("old data", body.old_data.clone()),
     ];
     let next = match is_best_effort(body.replication) {
         true => {
-            "Start the first node of --peers with this directory. Then start the others with empty directories: they \
-             join by themselves"
+            "Start one node of --peers with this directory. Then start the others with empty directories: they join by \
+             themselves\nIf a priority cluster was restored since this backup, check that `tokens` is above that cluster's; otherwise \
+             restore again with --token-floor."
         }
         false => {
             "Start the node with this directory. Then start the others with empty directories, and add each: kunci cluster add"
@@ -207,7 +275,9 @@ fn human_form(body: &RestoredJson) -> String {
     };
     let rejoin = match body.is_cell {
         true => {
-            "\nIt is a cell, and grants nothing yet. Stop the lost cell's nodes for good, then run at another cell:\n  \
+            "\nIf no cell has survived, and a cell was restored since this backup, check that `tokens` is above those of that \
+             restore; otherwise restore again with --token-floor.\n\
+             It is a cell, and grants nothing yet. Stop the lost cell's nodes for good, then run at another cell:\n  \
              kunci cells join NAME ADDRESS --replace"
         }
         false => "\nBefore you start it, stop the lost cluster's nodes for good: they could go on granting.",
@@ -215,7 +285,7 @@ fn human_form(body: &RestoredJson) -> String {
     format!(
         "{}\n{}\n{next}\n{SETTINGS}{rejoin}",
         body.backup.card("is restored"),
-        card(&format!("{} is node 1 of a new cluster", body.data), &fields),
+        card(&format!("{} is node {node_id} of a new cluster", body.data), &fields),
     )
 }
 

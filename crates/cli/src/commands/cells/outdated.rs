@@ -5,7 +5,7 @@ use crate::exit::{Exit, Failure};
 use kunci_api::{ClusterBody, ModeBody, WholeCellsBody};
 use kunci_client::unstable::Calls;
 
-/// How many revisions the lost cluster may have used since it took its place. A restore skips as many.
+/// How many revisions the lost cluster may have used since it took its place.
 const REVISIONS_AHEAD: u64 = 1 << 40;
 
 /// One sentence for each thing that the cluster at `restored` would set back as the cell `name`. `known` asks the federation.

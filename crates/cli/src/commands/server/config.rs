@@ -5,7 +5,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::{Form, Output, table};
 use clap::{Args, Subcommand};
 use kunci_server::config::{GivenValue, Layers, Origin, Setting, Settings, ValueKind};
-use kunci_server::node::check_files;
+use kunci_server::node::check_start;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -15,7 +15,7 @@ The flags, the variables and the settings file are those of `kunci server`.
 
 Exit codes:
    0  done
-   1  check: a file that the settings name can't be used
+   1  check: a file, an address or the data directory can't be used
    2  usage: a setting can't be used as given
   74  done, but the answer couldn't be written to standard output";
 
@@ -33,10 +33,10 @@ enum ConfigCommand {
     /// Show every setting that `kunci server` would use with the same flags, environment and file.
     #[command(after_long_help = AFTER_HELP)]
     Show(SettingsArgs),
-    /// Check that `kunci server` could use its settings and the files that they name.
+    /// Check that `kunci server` would start with its settings, their files and its data directory.
     ///
-    /// The check doesn't listen on a port or lock the data directory, so you can run it beside the node, before a
-    /// restart. Run it as the node's user.
+    /// The check changes nothing, so you can run it beside the node, before a restart. Run it on the node's machine,
+    /// as the node's user.
     ///
     /// Example: `kunci config check --config kunci.toml`
     #[command(after_long_help = AFTER_HELP)]
@@ -73,7 +73,7 @@ pub(crate) fn run_config(args: ConfigArgs, output: &Output) -> Result<Exit, Fail
     let layers = layers(args.server)?;
     let settings = Settings::check(&layers).map_err(unusable)?;
     if is_check {
-        if let Some(warning) = check_files(&settings).map_err(|why| Failure::new(Exit::Refused, why))? {
+        for warning in check_start(&settings).map_err(|why| Failure::new(Exit::Refused, why))? {
             output.say(&warning);
         }
         output.answer(&body(&layers), |_| "the settings and their files can be used".to_owned())?;

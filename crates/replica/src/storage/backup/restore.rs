@@ -1,40 +1,33 @@
-//! Restores a backup into the data directory of a new cluster's first node, and chooses the revision at which that cluster
-//! continues.
+//! Restores a backup into the data directory of a new cluster's first node.
 
-use super::Backup;
+use super::{Backup, OtherEvidence, first_state};
 use crate::members::FOUNDER;
-use crate::raft_types::{LogId, Membership, SnapshotMeta, StoredMembership, Vote};
 use crate::storage::data_directory::{
-    DataDirectory, DirectoryError, Identity, Stores, doing, draw_cluster_id,
+    DataDirectory, DirectoryError, Identity, OLD_DATA, doing, draw_cluster_id,
 };
 use crate::storage::replay::caught;
-use kunci_core::cell::{CELLS_MAX, RESTORE_CLOSURE};
+use kunci_core::cell::RESTORE_CLOSURE;
 use kunci_core::command::{Command, Entry};
-use kunci_core::{LockTable, Restore, Snapshot};
-use kunci_transport::{ClusterId, Member};
+use kunci_core::{LockTable, Restore, RestoreDoubt, RestoreInputs, RestoredKind, Snapshot};
+use kunci_transport::ClusterId;
 use kunci_types::{CloseFor, ReplicationMode, Revision, WallTime};
-use std::collections::{BTreeMap, BTreeSet};
-use std::io;
-use std::path::Path;
-
-/// The least number of revisions that a restored cluster skips, whatever the backup's age.
-const REVISIONS_AHEAD: u64 = 1 << 40;
-/// The further revisions skipped for each millisecond of the backup's age: more than a cluster can use. So a cluster that is
-/// restored later from the same backup is ahead of one that was restored earlier.
-const REVISIONS_PER_MS: u64 = 1_000;
+use std::path::{Path, PathBuf};
 
 /// What an operator may choose.
 #[derive(Clone, Copy, Debug)]
 pub struct RestoreOptions {
     /// The replication mode of the new cluster. It needn't be as in the old one.
     pub replication: ReplicationMode,
-    /// Every token is to be larger than this too.
+    /// Every token is to be larger than this too. It is needed if the clock doesn't show that they are larger than all earlier ones.
     pub token_floor: Option<Revision>,
     /// How long the new cluster grants nothing. The default is [`LockTable::close_after_restore`]. Holders that the backup
     /// knows of can make it longer.
     pub close_for: Option<CloseFor>,
     /// Whether the backup of a cell becomes a lone cluster, which owns every name.
     pub leaves_federation: bool,
+    /// Whether the files of an earlier node in the data directory are moved to [`RestoredCluster::old_data`]. Tokens then continue
+    /// above that node's too.
+    pub moves_old_data: bool,
 }
 
 impl Default for RestoreOptions {
@@ -44,6 +37,7 @@ impl Default for RestoreOptions {
             token_floor: None,
             close_for: None,
             leaves_federation: false,
+            moves_old_data: false,
         }
     }
 }
@@ -59,6 +53,13 @@ pub struct RestoredCluster {
     pub close_for: CloseFor,
     /// Whether it is a cell, which owns nothing until it has replaced the lost one in its federation.
     pub is_cell: bool,
+}
+
+impl RestoredCluster {
+    /// Where the files of an earlier node are kept. That is inside the data directory, which may be a volume of its own.
+    pub fn old_data(&self, data: &Path) -> PathBuf {
+        data.join(format!("{OLD_DATA}{}", self.cluster_id))
+    }
 }
 
 /// Why a backup wasn't restored.
@@ -85,6 +86,27 @@ pub enum RestoreError {
          backup or a later release"
     )]
     Broken(String),
+    /// The clock can't be right, or wasn't when the backup was saved.
+    #[error(
+        "this machine's clock is {:.3} s before the time at which the backup was saved, and the clock decides where fencing tokens \
+         continue, so they could repeat those of another restore; set the clock, or give --token-floor with a number above every \
+         token that was granted (see \"Tokens after a restore\" in docs/lost-quorum.md)",
+        std::time::Duration::from_millis(*ms).as_secs_f64()
+    )]
+    ClockBehind {
+        /// By how much.
+        ms: u64,
+    },
+    /// The clock doesn't order the restores of this backup's cluster.
+    #[error(
+        "the backup's fencing tokens are ahead of the clock, so another restore may have gone higher than this one would; if no \
+         other backup of this cluster was restored, give --token-floor {floor}, and otherwise a floor above the tokens of that \
+         restore (see \"Tokens after a restore\" in docs/lost-quorum.md)"
+    )]
+    AheadOfClock {
+        /// A revision above all that the backup's own cluster can have used.
+        floor: u64,
+    },
     /// Too few revisions would be left.
     #[error(
         "the new cluster would begin at revision {found}, expected at most {}; check the token floor, and this machine's date",
@@ -96,12 +118,21 @@ pub enum RestoreError {
     },
 }
 
+impl From<RestoreDoubt> for RestoreError {
+    fn from(doubt: RestoreDoubt) -> Self {
+        match doubt {
+            RestoreDoubt::ClockBehind { ms } => Self::ClockBehind { ms },
+            RestoreDoubt::AheadOfClock { floor } => Self::AheadOfClock { floor },
+            RestoreDoubt::TooHigh { found } => Self::TooHigh { found },
+        }
+    }
+}
+
 impl Backup {
-    /// Makes the data directory of node 1 of a new cluster at `data`, which must be empty or missing. It is on disk when this
-    /// returns. Blocks the thread.
+    /// Makes the data directory of a new cluster's first node at `data`. It is on disk when this returns. Blocks the thread.
     ///
     /// # Errors
-    /// When the directory can't be used, or the revision would be too high. No node starts from what a failed restore leaves.
+    /// When the directory can't be used, or no revision is known to be safe. No node starts from what a failed restore leaves.
     pub async fn restore(
         &self,
         data: &Path,
@@ -112,7 +143,9 @@ impl Backup {
         {
             return Err(RestoreError::LacksFederation);
         }
-        let (mut table, revision, close_for) = self.restored_table(options)?;
+        let at_least = options.moves_old_data.then(|| above_old_data(data)).flatten();
+        let (mut table, revision, close_for) =
+            self.restored_table(options, at_least.unwrap_or(Revision::ZERO))?;
         let cluster_id = draw_cluster_id(data)?;
         table.set_restored_cell((!options.leaves_federation).then_some(cluster_id));
         let is_cell = table.federation().is_some();
@@ -127,10 +160,13 @@ impl Backup {
             token_floor: revision,
             has_started: true,
         };
-        let fill =
-            async |stores| write_beginning(stores, &table).await.map_err(doing("fill data directory", data));
-        DataDirectory::make_filled(data, identity, fill).await?;
-        Ok(RestoredCluster { cluster_id, revision, close_for, is_cell })
+        let restored = RestoredCluster { cluster_id, revision, close_for, is_cell };
+        let old_data = options.moves_old_data.then(|| restored.old_data(data));
+        let fill = async |stores| {
+            first_state::write(stores, &table).await.map_err(doing("fill data directory", data))
+        };
+        DataDirectory::make_filled(data, identity, old_data.as_deref(), fill).await?;
+        Ok(restored)
     }
 
     /// Whether a restore of it stays closed until an operator opens it, because its own cluster was closed like that.
@@ -141,20 +177,30 @@ impl Backup {
             .any(|closure| closure.id.as_str() == RESTORE_CLOSURE && closure.remaining_ms.is_none())
     }
 
-    /// Does all that a restore with the default options would do now, except writing. Returns the revision at which the new cluster
-    /// would begin.
+    /// Does all that a restore would do now, except writing. Returns the revision at which the new cluster would begin.
     ///
     /// # Errors
-    /// When that restore would fail, or no node could start from its result.
+    /// When that restore would fail even with a token floor, or no node could start from its result.
     pub fn check_restore(&self) -> Result<Revision, RestoreError> {
-        self.restored_table(RestoreOptions::default()).map(|(_, revision, _)| revision)
+        let options = RestoreOptions { token_floor: Some(Revision::ZERO), ..RestoreOptions::default() };
+        self.restored_table(options, Revision::ZERO).map(|(_, revision, _)| revision)
+    }
+
+    /// Whether its restore as a quorum needs a token floor, whatever the clock shows then.
+    pub fn is_ahead_of_clock(&self) -> bool {
+        let at = self.header.saved_at_ms.map(WallTime::from_ms).or_else(kunci_process::wall_time);
+        matches!(
+            self.revision_after_restore(RestoreOptions::default(), at),
+            Err(RestoreDoubt::AheadOfClock { .. })
+        )
     }
 
     fn restored_table(
         &self,
         options: RestoreOptions,
+        at_least: Revision,
     ) -> Result<(LockTable, Revision, CloseFor), RestoreError> {
-        let revision = self.revision_after_restore(options.token_floor, kunci_process::wall_time())?;
+        let revision = self.revision_after_restore(options, kunci_process::wall_time())?.max(at_least);
         let close_for = self.close_for(options.close_for);
         let table = new_cluster(&self.table, revision, close_for).map_err(RestoreError::Broken)?;
         Ok((table, revision, close_for))
@@ -176,22 +222,34 @@ impl Backup {
         CloseFor::from_ms(chosen_ms.max(min_ms).max(earlier_ms))
     }
 
-    pub(super) fn revision_after_restore(
+    fn revision_after_restore(
         &self,
-        token_floor: Option<Revision>,
+        options: RestoreOptions,
         now: Option<WallTime>,
-    ) -> Result<Revision, RestoreError> {
-        let times = now.zip(self.header.saved_at_ms);
-        let age_ms = times.map_or(0, |(now, saved_at_ms)| now.as_ms().saturating_sub(saved_at_ms));
-        let per_event = if self.table.federation().is_some() { CELLS_MAX } else { 1 };
-        let ahead = REVISIONS_AHEAD.saturating_add(age_ms.saturating_mul(REVISIONS_PER_MS * per_event));
-        let seen = self.header.salvage.as_ref().map_or(0, |salvage| salvage.revision_seen);
-        let last = self.table.revision().get().max(seen);
-        let found = last.saturating_add(ahead).max(token_floor.map_or(0, Revision::get));
-        Revision::new(found)
-            .filter(|found| *found <= Revision::FLOOR_MAX)
-            .ok_or(RestoreError::TooHigh { found })
+    ) -> Result<Revision, RestoreDoubt> {
+        let kind = match options.replication {
+            ReplicationMode::Priority => RestoredKind::Priority,
+            ReplicationMode::Quorum if self.cell().is_some() && !options.leaves_federation => {
+                RestoredKind::Cell
+            }
+            ReplicationMode::Quorum => RestoredKind::Quorum,
+        };
+        self.table.revision_after_restore(RestoreInputs {
+            kind,
+            saved_at: self.header.saved_at_ms.map(WallTime::from_ms),
+            now,
+            revision_seen: self.header.salvage.as_ref().map_or(0, |salvage| salvage.revision_seen),
+            token_floor: options.token_floor,
+        })
     }
+}
+
+/// Where a restore of the earlier node's own state would continue, if that can be read. It shows tokens that got ahead of the clock
+/// after the backup.
+fn above_old_data(data: &Path) -> Option<Revision> {
+    // The time is used only if the log has no entry with one, and then the node has granted nothing.
+    let evidence = OtherEvidence { revision: 0, made_at_ms: kunci_process::wall_time().map(WallTime::as_ms) };
+    Backup::salvage(data, evidence).ok()?.check_restore().ok()
 }
 
 /// Fails unless a backup of `table` can be read, and a new cluster can begin from it.
@@ -216,19 +274,4 @@ fn read_back(snapshot: &Snapshot) -> Result<LockTable, String> {
         restore.finish()
     });
     read?.map_err(|error| format!("the state's snapshot can't be read back ({error})"))
-}
-
-/// Writes what a single node has after a snapshot of its first entry. Members that join get this snapshot.
-async fn write_beginning(stores: Stores, table: &LockTable) -> io::Result<()> {
-    let Stores { log, snapshots } = stores;
-    let first = LogId::new_term_index(1, 1);
-    // The node's addresses aren't known yet. It records them when it leads, like any node that has moved.
-    let nodes = BTreeMap::from([(FOUNDER, Member::default())]);
-    let membership = Membership::new(vec![BTreeSet::from([FOUNDER])], nodes).map_err(io::Error::other)?;
-    let last_membership = StoredMembership::new(Some(first), membership);
-    let meta = SnapshotMeta { last_log_id: Some(first), last_membership };
-    snapshots.write(meta, FOUNDER, table.snapshot().chunks()).await?;
-    log.write_vote(Vote::new(1, FOUNDER)).await?;
-    log.forget_upto(first)?;
-    log.sync().await
 }

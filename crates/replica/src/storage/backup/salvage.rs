@@ -37,7 +37,7 @@ pub struct Salvage {
     pub has_diverged: bool,
     /// Whether the directory shows that the cluster became a cell after the last entry in the backup.
     pub lacks_federation: bool,
-    /// The highest revision of which the directory has any sign. A restore counts its skip from here.
+    /// The highest revision of which the directory has any sign. A restore continues above it.
     pub revision_seen: u64,
     /// How long a holder can go on that the log names and the backup lacks. A restore closes all resources at least so long.
     pub close_ms_min: u64,
@@ -309,7 +309,7 @@ fn commands_from(log: &LogRemains, index: u64) -> Vec<Entry> {
     log.entries.range(index..).filter_map(|(_, entry)| decoded(entry)?.ok()).collect()
 }
 
-/// The leader's wall time at the last entry of a state. A restore skips revisions for each millisecond since then.
+/// The leader's wall time at the last entry of a state. A restore allows for the revisions that were used since then.
 fn time_of(log: &LogRemains, state: &ReplayedState) -> Option<u64> {
     let mut applied = log.entries.range(..state.next_index()).rev();
     applied.find_map(|(_, entry)| decoded(entry)?.ok()?.provenance.wall()).map(WallTime::as_ms)

@@ -1,11 +1,11 @@
-//! Backups that are whole, damaged or of another release, and the revision after a restore.
+//! Backups that are whole, damaged or of another release.
 
 use super::*;
 use crate::log_answer::Position;
 use crate::raft_types::SnapshotMeta;
 use crate::storage::snapshot_store::format::Header;
 use kunci_core::command::{Command, Entry, RaiseRevision};
-use kunci_types::{ClusterTime, NodeId, Revision, WallTime};
+use kunci_types::{ClusterTime, NodeId, Revision};
 
 const DAY_MS: u64 = 24 * 3_600_000;
 
@@ -92,23 +92,4 @@ fn a_backup_of_an_older_or_a_newer_release_names_that_release() {
         assert!(found.starts_with("another release") && found.contains("version 9.9.9"), "{found}");
         assert!(found.contains(&wanted), "{found}");
     }
-}
-
-#[test]
-fn a_restore_goes_on_above_the_backup_an_earlier_restore_of_it_and_a_floor() {
-    let backup = Backup { header: header(), table: table_at(1_000) };
-    let after = |floor: Option<u64>, now_ms: Option<u64>| {
-        let found =
-            backup.revision_after_restore(floor.and_then(Revision::new), now_ms.map(WallTime::from_ms));
-        found.map(Revision::get).map_err(|error| error.to_string())
-    };
-    let least = 1_000 + (1 << 40);
-
-    assert_eq!(after(None, Some(DAY_MS)), Ok(least));
-    assert_eq!(after(None, Some(DAY_MS + 1_000)), Ok(least + 1_000_000), "a million a second");
-    assert_eq!(after(None, Some(0)), Ok(least), "a clock that is behind");
-    assert_eq!(after(None, None), Ok(least));
-    assert_eq!(after(Some(5), None), Ok(least));
-    assert_eq!(after(Some(1 << 52), None), Ok(1 << 52));
-    assert!(after(None, Some(u64::MAX)).unwrap_err().contains("this machine's date"));
 }

@@ -31,7 +31,8 @@ pub enum DirectoryError {
 
     /// A restore was given a directory that has something in it.
     #[error(
-        "data directory {} isn't empty: it has {}; move it away, or name an empty directory",
+        "data directory {} isn't empty: it has {}; name an empty directory, or add --move-old-data if it is that of \
+        a lost cluster's node",
         directory.display(), found.display()
     )]
     NotEmpty {

@@ -3,7 +3,7 @@
 //! The identity is written last. A node refuses a directory with data and no identity, so it never mistakes a half-finished
 //! restore for an empty cluster.
 
-use super::durable::{make_directory, settle_names};
+use super::durable::{make_directory, settle_names, sync_directory};
 use super::lock::DirectoryLock;
 use super::{DataDirectory, DirectoryError, Identity, Stores, doing, private};
 use crate::storage::log_store::{LogOptions, LogStore};
@@ -16,19 +16,26 @@ use std::sync::Arc;
 const OF_FILE_SYSTEM: &str = "lost+found";
 
 impl DataDirectory {
-    /// Makes the directory at `path`, which must be empty or missing, and lets `fill` write its log and its snapshot.
+    /// Makes the directory at `path`, and lets `fill` write its log and its snapshot. The directory must be empty or missing,
+    /// unless `old_data` names a directory to which an earlier node's files are moved.
     pub(crate) async fn make_filled(
         path: &Path,
         identity: Identity,
+        old_data: Option<&Path>,
         fill: impl AsyncFnOnce(Stores) -> Result<(), DirectoryError>,
     ) -> Result<(), DirectoryError> {
         let disk = files::current();
         let files = &*disk;
         make_directory(files, path)?;
-        check_is_empty(files, path, &[OF_FILE_SYSTEM])?;
+        if old_data.is_none() {
+            check_is_empty(files, path, &[OF_FILE_SYSTEM])?;
+        }
         let lock = DirectoryLock::take(files, path)?;
-        // Check again: another process may have filled the directory before the lock was taken.
-        check_is_empty(files, path, &[OF_FILE_SYSTEM, "lock"])?;
+        match old_data {
+            Some(old_data) => move_node_files(files, path, old_data).await?,
+            // Check again: another process may have filled the directory before the lock was taken.
+            None => check_is_empty(files, path, &[OF_FILE_SYSTEM, "lock"])?,
+        }
         private::close(files, path);
         let directory = Self { files: Arc::clone(&disk), path: path.to_owned(), identity, _lock: lock };
         let (log_directory, snapshots_directory) =
@@ -41,6 +48,21 @@ impl DataDirectory {
         fill(Stores { log, snapshots }).await?;
         identity.write(files, path).await
     }
+}
+
+/// The identity is moved first, so that no node starts from a part of the old files. The lock file stays, since it is held.
+async fn move_node_files(files: &dyn Files, from: &Path, to: &Path) -> Result<(), DirectoryError> {
+    let mut old = files.list(from).map_err(doing("list directory", from))?;
+    old.retain(|path| private::is_of_node(path) && !path.ends_with("lock"));
+    old.sort_by_key(|path| !path.ends_with("identity"));
+    for path in old {
+        make_directory(files, to)?;
+        let moved = to.join(path.file_name().unwrap_or_default());
+        files.rename(&path, &moved).map_err(doing("move old data", &path))?;
+        sync_directory(files, to).await?;
+        sync_directory(files, from).await?;
+    }
+    Ok(())
 }
 
 fn check_is_empty(files: &dyn Files, directory: &Path, but: &[&str]) -> Result<(), DirectoryError> {

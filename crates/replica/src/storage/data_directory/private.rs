@@ -10,8 +10,10 @@ use std::path::Path;
 
 /// The node's own files and directories, in the order in which they are made private.
 const OWN: [&str; 6] = ["log", "snapshots", "identity", "identity.tmp", "lock", DIVERGED];
-/// Prefixes of other file names that may be in a directory that belongs to the node alone.
-const BESIDE: [&str; 2] = ["audit", "lost+found"];
+/// The prefix of the audit log's files.
+const AUDIT: &str = "audit";
+/// The prefix of a directory to which a restore has moved an earlier node's files.
+pub(crate) const OLD_DATA: &str = "replaced-by-";
 
 /// Removes the permissions of other accounts, and logs that.
 pub(super) fn close(files: &dyn Files, directory: &Path) {
@@ -49,9 +51,15 @@ fn try_close(files: &dyn Files, directory: &Path) -> io::Result<bool> {
     Ok(was_open)
 }
 
+/// Whether a node has written this file or directory.
+pub(super) fn is_of_node(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    OWN.contains(&&*name) || name.starts_with(AUDIT)
+}
+
 fn is_expected(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    OWN.contains(&&*name) || BESIDE.iter().any(|beside| name.starts_with(beside))
+    is_of_node(path) || name.starts_with("lost+found") || name.starts_with(OLD_DATA)
 }
 
 #[cfg(test)]

@@ -131,6 +131,7 @@ impl LogRemains {
             self.drop_from(id.index);
         }
         self.ends.last = self.ends.last.max(Some(id));
+        self.ends.purged = self.ends.purged.max(Some(id));
     }
 
     fn drop_from(&mut self, index: u64) {

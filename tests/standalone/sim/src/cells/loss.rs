@@ -11,7 +11,7 @@ use crate::report::FederationStep;
 use crate::simulation::{Death, Simulation};
 use crate::workload::now_us;
 use kunci_replica::backup::{Backup, RestoreOptions};
-use kunci_types::CloseFor;
+use kunci_types::{CloseFor, Revision};
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -170,7 +170,9 @@ async fn restore(cluster: &Simulation, backup: Backup) -> Result<(), String> {
         cluster.with_machine(&cluster.add_machine(), |machine| machine.disk.clone()).ok_or("no machine")?;
     let title = format!("backup.{}", cluster.place());
     let process = seeded_host(cluster.plan().seed, &title).with_files(disk.mount()).start(title);
-    let options = RestoreOptions { close_for: Some(CLOSE_FOR), ..RestoreOptions::default() };
+    // The wall clocks jump, and without a floor a restore refuses a clock that is behind its backup.
+    let token_floor = Some(Revision::ZERO);
+    let options = RestoreOptions { close_for: Some(CLOSE_FOR), token_floor, ..RestoreOptions::default() };
     let restored = process.run(async move { backup.restore(Path::new("/data"), options).await }).await;
     disk.cut();
     process.kill();
