@@ -1,7 +1,10 @@
 //! Measures for how long a process has stood still since a request may have reached it.
 //!
 //! A stall is a time in which the process ran no tasks, for example after SIGSTOP or while its machine was swapping. The kernel goes
-//! on receiving bytes meanwhile, so what the process reads afterwards may be as old as the stall.
+//! on receiving bytes meanwhile, so what the process reads afterwards may be as old as the stall. If the whole machine was paused,
+//! the client's kernel keeps those bytes and sends them again later. So a *long* stall, one that makes writes late, also counts for
+//! further input of the connections that were open during it. They are called *stale*. A connection stays stale until TCP has had the
+//! time to send everything again, and the next input after that time has been read.
 
 mod input;
 
@@ -13,6 +16,7 @@ use crate::time::sleep;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// The delay from which a write is late. It is below the default timeouts of the Redis, etcd and ZooKeeper clients, and above the time
 /// after which a silent link is closed.
@@ -25,6 +29,10 @@ const GAP_MAX: Duration = Duration::from_millis(250);
 /// such a turn, and a turn reports up to 1,024 sockets.
 const TURNS_AFTER_STALL: u32 = 16;
 const TURN: Duration = Duration::from_millis(1);
+/// TCP doubles its timeout with each attempt. So the next one comes after at most the length of the stall, plus the first timeout.
+const FIRST_RESEND_WITHIN: Duration = Duration::from_secs(1);
+/// Linux's longest time between two attempts.
+const RESEND_WITHIN_MAX: Duration = Duration::from_secs(120);
 
 /// A clock that advances only during stalls. Clones share their state.
 #[derive(Clone, Debug, Default)]
@@ -40,9 +48,25 @@ struct Stalls {
     ticks: AtomicU64,
     /// That number at the last stall.
     stalled_at: AtomicU64,
+    /// The length from which a stall is long, if that isn't [`DELAY_MAX`].
+    long_from: Option<Duration>,
+    last_long: watch::Sender<LongStall>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct LongStall {
+    /// What the stall clock showed at its end.
+    until: Duration,
+    /// The tick by which the clients' kernels have sent again what they sent during it.
+    resent_at: u64,
 }
 
 impl StallClock {
+    /// A clock for a process whose limit for late writes is `delay_max`, and not [`DELAY_MAX`].
+    pub fn with_delay_max(delay_max: Duration) -> Self {
+        Self(Arc::new(Stalls { long_from: Some(delay_max), ..Stalls::default() }))
+    }
+
     /// Ticks until it is dropped. It must run on the runtime that watches the sockets.
     pub async fn run(self) {
         let (mut sum, mut turns_left) = (Duration::ZERO, 0_u32);
@@ -50,7 +74,7 @@ impl StallClock {
             let before = std::mem::replace(&mut sum, self.tick());
             turns_left = if sum > before { TURNS_AFTER_STALL } else { turns_left.saturating_sub(1) };
             if turns_left == 0 {
-                self.0.reported_ns.store(sum.as_nanos().try_into().unwrap_or(u64::MAX), Ordering::Relaxed);
+                self.report(sum);
                 self.0.ticks.fetch_add(1, Ordering::Relaxed);
             } else {
                 self.0.stalled_at.store(self.ticks(), Ordering::Relaxed);
@@ -67,6 +91,24 @@ impl StallClock {
         RequestDelay { clock: self.clone(), stalled_before, earlier, input: None }
     }
 
+    /// A long stall is published first, so that whoever sees the new sum also sees that stall.
+    fn report(&self, sum: Duration) {
+        let length = sum.saturating_sub(self.reported());
+        if length >= self.0.long_from.unwrap_or(DELAY_MAX) {
+            // The timeouts go on doubling if the wait after an earlier stall isn't over.
+            let within = (self.time_to_resend() + length).min(RESEND_WITHIN_MAX) + FIRST_RESEND_WITHIN;
+            let resent_at = self.ticks() + within.as_millis().div_ceil(TICK.as_millis()) as u64;
+            self.0.last_long.send_replace(LongStall { until: sum, resent_at });
+        }
+        self.0.reported_ns.store(sum.as_nanos().try_into().unwrap_or(u64::MAX), Ordering::Release);
+    }
+
+    /// For how much longer TCP may deliver what was sent during the last long stall.
+    fn time_to_resend(&self) -> Duration {
+        let ticks = self.0.last_long.borrow().resent_at.saturating_sub(self.ticks());
+        TICK * ticks.try_into().unwrap_or(u32::MAX)
+    }
+
     fn tick(&self) -> Duration {
         let (mut counted, now) = (self.counted(), boot_now());
         let sum = sum_at(*counted, now);
@@ -80,7 +122,7 @@ impl StallClock {
     }
 
     fn reported(&self) -> Duration {
-        Duration::from_nanos(self.0.reported_ns.load(Ordering::Relaxed))
+        Duration::from_nanos(self.0.reported_ns.load(Ordering::Acquire))
     }
 
     fn ticks(&self) -> u64 {

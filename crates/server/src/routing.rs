@@ -115,7 +115,7 @@ impl Routing {
             stop: CancellationToken::new(),
             traces: Traces::new(limits.trace_one_in),
             accounts: Arc::default(),
-            stalls: StallClock::default(),
+            stalls: StallClock::with_delay_max(late::delay_max()),
             passed_on: AtomicU64::new(0),
             limits,
         }))

@@ -6,7 +6,7 @@ use crate::etcd::call::EtcdCall;
 use crate::etcd::grpc;
 use crate::etcd::peer::{CALLS_MAX, EtcdPeer, HELD_BYTES_MAX};
 use futures::FutureExt as _;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::rt::Executor;
@@ -14,6 +14,7 @@ use hyper::server::conn::http2::Builder;
 use hyper::service::Service;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use kunci_process::BoxedStream;
+use kunci_process::stall::InputWatch;
 use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::Arc;
@@ -64,6 +65,16 @@ pub(crate) async fn serve(node: &Arc<dyn ProtocolNode>, stream: BoxedStream, pee
             kunci_process::sleep(IDLE_LOOK_EVERY.max(ttl)).await;
         }
     };
+    let served = async {
+        tokio::select! {
+            biased;
+            served = connection.as_mut() => return served,
+            Some(()) = OptionFuture::from(peer.client.input.as_ref().map(InputWatch::stale)) => {}
+        }
+        // Its writes would be late. After GOAWAY the client sends new calls over a new connection, and those that run go on.
+        connection.as_mut().graceful_shutdown();
+        connection.as_mut().await
+    };
     tokio::select! {
         biased;
         () = peer.overdrawn.cancelled() => {
@@ -71,7 +82,7 @@ pub(crate) async fn serve(node: &Arc<dyn ProtocolNode>, stream: BoxedStream, pee
             tracing::warn!(client, HELD_BYTES_MAX, "an etcd client doesn't read its answers: it is cut off");
             return;
         }
-        served = connection.as_mut() => {
+        served = served => {
             if let Err(error) = served {
                 tracing::debug!(%error, "an etcd connection broke");
             }

@@ -29,7 +29,9 @@ use crate::redis::script::{OwnScripts, ScriptAccess};
 use bytes::Bytes;
 use channels::{Subscriptions, TopicKind};
 use discovery::{Discovery, UsedAs};
+use futures::future::OptionFuture;
 use kunci_api::Problem;
+use kunci_process::stall::InputWatch;
 use kunci_process::{BoxedStream, fair};
 use multi::MultiState;
 use pushes::Pushes;
@@ -58,6 +60,8 @@ enum Hangup {
     NodeStops,
     /// The client should look for another node.
     NoQuorum,
+    /// Its writes would be refused as late.
+    Stale,
 }
 
 impl From<OutcomeLost> for Hangup {
@@ -144,7 +148,7 @@ impl RedisConnection {
                 owner,
                 database: RedisDatabase::default(),
                 successes: 0.into(),
-                late_writes: 0.into(),
+                was_late: false.into(),
             },
             client,
             stop,
@@ -164,6 +168,10 @@ impl RedisConnection {
         let mut stopped = pin!(self.stop.clone().cancelled_owned());
         let mut timer = pin!(kunci_process::sleep(ADMITTED_WITHIN));
         let mut cut_off = pin!(self.user.server.sentinel.loses_quorum());
+        // A stale connection is closed so that its client's next write doesn't fail. But what TCP has yet to deliver must get its
+        // error first: ioredis and Lettuce repeat unanswered commands on their next connection, even a `DEL` that was given up.
+        let input = self.client.input.clone();
+        let mut stale = pin!(OptionFuture::from(input.as_ref().map(InputWatch::stale_and_silent)));
         if self.is_unserved {
             Box::pin(self.greet_without_quorum()).await?;
         }
@@ -192,8 +200,17 @@ impl RedisConnection {
                 () = &mut timer, if deadline.is_some() => return Err(Hangup::TooSlow),
                 read = self.wire.read() => read?,
                 push = self.pushes.next() => self.deliver(push)?,
+                // These come last, so that every command that has arrived is answered.
+                () = std::future::ready(()), if *self.user.was_late.get_mut() => return Err(Hangup::Stale),
+                Some(()) = &mut stale, if self.is_replaceable() => return Err(Hangup::Stale),
             }
         }
+    }
+
+    /// Whether its client loses nothing if it has to connect again. A subscriber would miss messages, a holder that tracks its key
+    /// would give its lock up, and Predis would give its sentinel up.
+    fn is_replaceable(&self) -> bool {
+        self.subscriptions.is_empty() && self.tracking.is_none() && self.discovery.used_as != UsedAs::Sentinel
     }
 
     /// Answers the first commands, until they show what the client wants. Clients reconnect at once, so it pauses.

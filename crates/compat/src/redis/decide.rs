@@ -30,7 +30,7 @@ use kunci_process::{fair, now, since, sleep, timeout};
 use kunci_types::{Owner, ResourceName, Revision};
 use rounds::Rounds;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
 
@@ -73,8 +73,8 @@ pub(crate) struct KeyUser {
     pub(crate) database: RedisDatabase,
     /// How many writes have succeeded since a compare failed.
     pub(crate) successes: AtomicU8,
-    /// How many writes in a row were refused as late.
-    pub(crate) late_writes: AtomicU8,
+    /// Whether a write was refused as late.
+    pub(crate) was_late: AtomicBool,
 }
 
 impl KeyUser {

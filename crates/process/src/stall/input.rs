@@ -4,6 +4,7 @@
 //! itself notes the time.
 
 use super::{DELAY_MAX, RequestDelay, StallClock};
+use crate::time::sleep;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
@@ -12,10 +13,6 @@ use tokio::task::coop::has_budget_remaining;
 
 /// A client is kept waiting once its connection has carried nothing for this many ticks.
 const WAITING_TICKS: u64 = 3;
-/// A socket that has collected this much during a stall may have been full. The rest then still waits in the client's kernel.
-const FULL_BYTES: usize = 8 << 10;
-/// That rest counts as delivered once the connection has been nearly idle for this many ticks.
-const BACKLOG_TICKS: u64 = 5;
 /// A connection that is being read forgets short stalls after this many ticks. Otherwise they would add up on one that is never empty.
 const FORGET_TICKS: u64 = 5;
 
@@ -26,19 +23,15 @@ pub struct InputWatch(Arc<WatchedInput>);
 #[derive(Debug)]
 struct WatchedInput {
     clock: StallClock,
+    /// A listener never becomes stale, because the connections that come later are new.
+    is_listener: bool,
     state: Mutex<InputState>,
 }
 
 #[derive(Debug, Default)]
 struct InputState {
-    /// The task that waits while the socket is empty, and the tick since which it waits.
-    waiting: Option<(Waker, u64)>,
-    /// The last tick at which the socket was found empty.
-    emptied_at: u64,
-    /// The bytes that were read since then.
-    burst_bytes: usize,
-    /// What remains of [`BACKLOG_TICKS`].
-    backlog_ticks: u64,
+    /// The task that waits while the socket is empty.
+    waiting: Option<Waker>,
     /// The stall clock when the client last had nothing on its way, as far as the socket shows.
     unread_after: Duration,
     /// `unread_after` as it was before the last read.
@@ -54,7 +47,7 @@ struct InputState {
 impl InputWatch {
     /// Watches a listener.
     pub fn new(clock: &StallClock) -> Self {
-        Self(Arc::new(WatchedInput { clock: clock.clone(), state: Mutex::default() }))
+        Self(Arc::new(WatchedInput { clock: clock.clone(), is_listener: true, state: Mutex::default() }))
     }
 
     /// The watch for a connection that this listener has just accepted.
@@ -64,7 +57,7 @@ impl InputWatch {
         let (may_hide_input, active_at) = (clock.sum() > unread_after, clock.ticks());
         let state =
             Mutex::new(InputState { unread_after, may_hide_input, active_at, ..InputState::default() });
-        Self(Arc::new(WatchedInput { clock, state }))
+        Self(Arc::new(WatchedInput { clock, is_listener: false, state }))
     }
 
     /// Polls the socket for input. `poll` must be pending only while there is none.
@@ -73,12 +66,9 @@ impl InputWatch {
         if !has_budget_remaining() {
             return poll(cx);
         }
-        let mut state = self.0.state();
-        let since = state.waiting.as_ref().map(|(_, since)| *since);
-        state.waiting = Some((cx.waker().clone(), since.unwrap_or_else(|| self.0.clock.ticks())));
-        drop(state);
+        let has_waited = self.0.state().waiting.replace(cx.waker().clone()).is_some();
         let polled = poll(&mut Context::from_waker(&Waker::from(Arc::clone(&self.0))));
-        if polled.is_ready() && since.is_some() {
+        if polled.is_ready() && has_waited {
             // The task may see the input just before the runtime wakes it.
             self.0.note_input();
         } else if polled.is_ready() {
@@ -103,18 +93,14 @@ impl InputWatch {
             (state.read_after, state.may_hide_input) = (state.unread_after, false);
         }
         let is_short = before.saturating_sub(state.unread_after) < DELAY_MAX;
-        if is_short && !state.is_closed && self.0.clock.ticks_since_stall() > FORGET_TICKS {
+        let is_empty = count < bytes.len();
+        if before > state.unread_after && is_empty && count > 0 && self.0.clock.time_to_resend().is_zero() {
+            // Nothing is left to be sent again, so even a stale connection is served from now on.
             state.unread_after = before;
-        }
-        state.burst_bytes = state.burst_bytes.saturating_add(count);
-        let is_full = state.burst_bytes >= FULL_BYTES;
-        if is_full && state.backlog_ticks == 0 && self.0.clock.sum() > state.unread_after {
-            state.backlog_ticks = BACKLOG_TICKS;
-        }
-        if count < bytes.len() {
-            let is_new_tick =
-                std::mem::replace(&mut state.emptied_at, self.0.clock.ticks()) < state.emptied_at;
-            state.note_empty(before, u64::from(is_new_tick && !is_full));
+        } else if is_empty
+            || (is_short && !state.is_closed && self.0.clock.ticks_since_stall() > FORGET_TICKS)
+        {
+            self.0.forget(&mut state, before);
         }
         Ok(count)
     }
@@ -139,6 +125,31 @@ impl InputWatch {
         }
     }
 
+    /// Waits until the connection is stale.
+    pub async fn stale(&self) {
+        let mut stalls = self.0.clock.0.last_long.subscribe();
+        while !self.is_stale() {
+            // The sender lives as long as the clock.
+            drop(stalls.changed().await);
+        }
+    }
+
+    /// Waits until the connection is stale although TCP has had the time to deliver all that was sent during the stall.
+    pub async fn stale_and_silent(&self) {
+        loop {
+            self.stale().await;
+            match self.0.clock.time_to_resend() {
+                Duration::ZERO => return,
+                left => sleep(left).await,
+            }
+        }
+    }
+
+    fn is_stale(&self) -> bool {
+        let until = self.0.clock.0.last_long.borrow().until;
+        self.0.state().unread_after < until
+    }
+
     pub(super) fn is_closed(&self) -> bool {
         self.0.state().is_closed
     }
@@ -148,25 +159,23 @@ impl InputWatch {
     }
 }
 
-impl InputState {
-    /// Notes that the socket was empty when the stall clock showed `stalled`.
-    fn note_empty(&mut self, stalled: Duration, idle_ticks: u64) {
-        (self.burst_bytes, self.backlog_ticks) = (0, self.backlog_ticks.saturating_sub(idle_ticks));
-        if self.backlog_ticks == 0 && !self.may_hide_input {
-            self.unread_after = stalled;
+impl WatchedInput {
+    /// Lets the stalls up to `stalled` count no more for further input, unless the connection is stale.
+    fn forget(&self, state: &mut InputState, stalled: Duration) {
+        if stalled > state.unread_after
+            && !state.may_hide_input
+            && (self.is_listener || self.clock.0.last_long.borrow().until <= state.unread_after)
+        {
+            state.unread_after = stalled;
         }
     }
-}
 
-impl WatchedInput {
     /// Ends the time in which the socket was empty, and returns the task that has waited.
     fn note_input(&self) -> Option<Waker> {
         let mut state = self.state();
-        let (task, since) = state.waiting.take()?;
+        let task = state.waiting.take()?;
         state.active_at = self.clock.ticks();
-        let idle_ticks = state.active_at.saturating_sub(since);
-        state.emptied_at = state.active_at;
-        state.note_empty(self.clock.reported(), idle_ticks);
+        self.forget(&mut state, self.clock.reported());
         Some(task)
     }
 

@@ -10,6 +10,7 @@ use crate::trace::TRACEPARENT;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::response::{IntoResponse as _, Response};
+use futures::future::OptionFuture;
 use http::{HeaderValue, Request};
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use hyper::body::Incoming;
@@ -26,7 +27,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tower::ServiceExt as _;
 
-/// How long a connection that has no request may still send one when the node stops.
+/// How long a connection that has no request may still send one when the node stops, or once it is stale.
 const LINGER: Duration = Duration::from_millis(100);
 
 /// Serves a connection to its end.
@@ -52,7 +53,11 @@ pub(super) async fn serve(stream: impl ClientStream, shared: HttpConnections, ro
     let mut watching = pin!(stream.closed_by_peer());
     // A request that is on its way when the stop comes is answered, not reset.
     let mut stopping = pin!(async {
-        shared.stop.cancelled().await;
+        tokio::select! {
+            biased;
+            () = shared.stop.cancelled() => {}
+            Some(()) = OptionFuture::from(stream.input().map(InputWatch::stale)) => {}
+        }
         sleep(LINGER).await;
     });
     let (mut is_watching, mut is_stopping) = (true, false);

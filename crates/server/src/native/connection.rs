@@ -82,6 +82,8 @@ struct Connection<'a, S> {
     /// Whether all complete lines that were received have been processed.
     is_drained: bool,
     bad_lines: u32,
+    /// Whether a request was refused as late. Further ones may be too, so the connection ends once it is idle.
+    was_late: bool,
     /// A request that is held back until there is a leader, and its deadline.
     held: Option<(ClientLine, Instant)>,
     changes: Option<watch::Receiver<Lead>>,
@@ -116,6 +118,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
             lines: LineBuffer::default(),
             is_drained: true,
             bad_lines: 0,
+            was_late: false,
             held: None,
             changes: None,
             calls: FuturesUnordered::new(),
@@ -311,7 +314,8 @@ impl<'a, S: ClientStream> Connection<'a, S> {
     }
 
     fn is_over(&self) -> bool {
-        let is_taken = self.reading != Reading::On && self.is_drained && self.held.is_none();
+        let is_taken =
+            (self.reading != Reading::On || self.was_late) && self.is_drained && self.held.is_none();
         is_taken && self.order.len() == 0 && self.output.len() == 0
     }
 

@@ -32,7 +32,7 @@ const HARMLESS_ROUTES: [&str; 12] = [
 
 /// The delay from which a write is late. In a build with debug assertions a variable can raise it, so that tests of other things
 /// pass on a machine that stalls. A release always has [`DELAY_MAX`].
-fn delay_max() -> Duration {
+pub(super) fn delay_max() -> Duration {
     static RAISED: LazyLock<Option<Duration>> = LazyLock::new(|| {
         std::env::var("TEST_KUNCI_LATE_AFTER_MS").ok()?.parse().ok().map(Duration::from_millis)
     });
@@ -61,13 +61,15 @@ pub(crate) fn refusal(delay: &RequestDelay) -> Option<Problem> {
     Some(Problem { reason: Some(REASON_LATE.to_owned()), ..Problem::new(Code::Overloaded, detail) })
 }
 
-/// The delay of a request about keys, unless it may be late. A late keep-alive only keeps a lock longer.
+/// The delay of a request about keys, unless it may be late. A late keep-alive only keeps a lock longer, and a ZooKeeper client
+/// can close only its own session.
 pub(super) fn delay_of_keys<'a>(request: &KeyRequest, from: &'a CallSource) -> Option<&'a RequestDelay> {
-    let keeps_alive = matches!(
+    let is_harmless = matches!(
         request,
-        KeyRequest::KeepAlive(_) | KeyRequest::Tree(TreeRequest { action: TreeAction::KeepAlive(_), .. })
+        KeyRequest::KeepAlive(_)
+            | KeyRequest::Tree(TreeRequest { action: TreeAction::KeepAlive(_) | TreeAction::Close(_), .. })
     );
-    from.delay.as_ref().filter(|_| !keeps_alive && !KeyIntent::only_reads(request))
+    from.delay.as_ref().filter(|_| !is_harmless && !KeyIntent::only_reads(request))
 }
 
 /// The delay of an HTTP call, unless it may be late.

@@ -1,13 +1,13 @@
 //! Writes that a node reads after it has stood still. Virtual time jumps ahead, which the node takes for a stall.
 
-use super::support::{Resp, WholeNode};
+use super::support::{GrpcClient, Resp, WholeNode};
 use kunci_harness::http_node::{connect, request, until};
 use kunci_harness::virtual_time;
 use serde_json::json;
 use std::io::Write as _;
 use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio::time::advance;
+use tokio::time::{advance, sleep};
 
 const OVER_THE_BOUND: Duration = Duration::from_millis(1_050);
 
@@ -51,19 +51,63 @@ async fn a_write_without_a_request_id_has_no_effect_after_a_stall() {
     assert_eq!(shortening.answer().await, "");
     assert!(native.answer().await.starts_with("E A y code=overloaded applied=no"));
     assert_eq!(http.reply().await.body["reason"], "late");
-    assert_eq!(holder.say("GET x").await, "a");
+    assert_eq!([holder.answer().await, native.answer().await], ["", ""], "their clients must connect again");
+    assert_eq!(node.redis().await.say("GET x").await, "a");
     until_writes_pass(&node).await;
     assert_eq!(node.redis().await.say("SET y b NX EX 60").await, "+OK");
 }
 
+/// If the node's machine was paused, the client's kernel sends its write again some time after the stall.
 #[virtual_time::test]
-async fn a_stall_fails_no_waiter_no_idle_connection_and_no_request_with_an_id() {
+async fn a_write_that_tcp_delivers_after_a_stall_has_no_effect() {
     let node = WholeNode::start().await;
-    let (mut waiter, mut idle) = (node.redis().await, node.redis().await);
+    let (mut redis, mut native) = (node.redis().await, Resp::on(send_unaccepted(&node, "P\n")));
+    assert_eq!(redis.say("SETEX x 60 a").await, "+OK");
+    native.answer().await;
+    let mut etcd = GrpcClient::on(TcpStream::connect(node.address).await.unwrap()).await;
+    assert_eq!(etcd.grant().await.unwrap(), "0");
+    let mut http = Resp::on(send_unaccepted(&node, &request("GET", "/livez", &json!({}))));
+    assert_eq!(http.answer().await, "HTTP/1.1 200 OK");
+    advance(Duration::from_secs(8)).await;
+    until_writes_pass(&node).await;
+    sleep(Duration::from_millis(5_500)).await;
+
+    assert!(redis.say("DEL x").await.starts_with("-LOADING"));
+    native.send_text("A y 60 try\n").await;
+    assert!(native.answer().await.starts_with("E A y code=overloaded applied=no"));
+    assert_eq!(etcd.grant().await, None, "the connection is closed");
+    // The empty line after the head, and the end of the connection.
+    for _ in 0..2 {
+        while !http.answer().await.is_empty() {}
+    }
+    assert_eq!(node.redis().await.say("GET x").await, "a");
+}
+
+#[virtual_time::test]
+async fn idle_redis_connections_are_closed_after_a_stall_unless_their_clients_would_lose_something() {
+    let node = WholeNode::start().await;
+    let (mut idle, mut subscriber, mut tracker) =
+        (node.redis().await, node.redis().await, node.redis().await);
+    assert_eq!(idle.say("SETEX x 60 a").await, "+OK");
+    assert_eq!(subscriber.say("SUBSCRIBE c").await, "*3");
+    tracker.send("HELLO 3").await;
+    tracker.send("CLIENT TRACKING ON").await;
+    while tracker.answer().await != "+OK" {}
+    advance(OVER_THE_BOUND).await;
+
+    assert_eq!(idle.answer().await, "");
+    assert_eq!([tracker.say("PING").await, tracker.say("DEL x").await], ["+PONG", ":1"]);
+    assert_eq!(node.redis().await.say("PUBLISH c hello").await, ":1");
+}
+
+#[virtual_time::test]
+async fn a_stall_fails_no_waiter_no_renewal_and_no_request_with_an_id() {
+    let node = WholeNode::start().await;
+    let mut waiter = node.redis().await;
     let lease =
         node.call("POST", "/locks/a/acquire", json!({ "clientId": "a" })).await.body["leaseId"].take();
     waiter.send("BLPOP signal 60").await;
-    assert_eq!(idle.say("SETEX x 60 a").await, "+OK");
+    assert_eq!(node.redis().await.say("SETEX x 60 a").await, "+OK");
 
     let mut holder = node.redis().await;
     holder
@@ -83,8 +127,7 @@ async fn a_stall_fails_no_waiter_no_idle_connection_and_no_request_with_an_id() 
         assert!(answer.starts_with(expected), "{answer}");
     }
     until_writes_pass(&node).await;
-    assert_eq!(idle.say("DEL x").await, ":1");
-    assert_eq!(idle.say("LPUSH signal 1").await, ":1");
+    assert_eq!(node.redis().await.say("LPUSH signal 1").await, ":1");
     assert_eq!(waiter.answer().await, "*2");
 }
 
@@ -103,12 +146,12 @@ async fn a_write_from_a_closed_connection_is_refused_even_after_a_short_stall() 
 }
 
 #[virtual_time::test]
-async fn a_connection_that_is_full_of_late_writes_is_closed() {
+async fn a_connection_that_is_full_of_late_writes_is_closed_after_all_are_refused() {
     let node = WholeNode::start().await;
     let mut busy = Resp::on(send_unaccepted(&node, &"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n".repeat(100)));
     advance(OVER_THE_BOUND).await;
 
-    for _ in 0..16 {
+    for _ in 0..100 {
         assert!(busy.answer().await.starts_with("-LOADING"));
     }
     assert_eq!(busy.answer().await, "");

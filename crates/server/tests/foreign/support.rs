@@ -190,7 +190,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Resp<S> {
     pub(crate) async fn send(&mut self, words: &str) {
         let words: Vec<String> =
             words.split(' ').map(|word| format!("${}\r\n{word}\r\n", word.len())).collect();
-        self.0.write_all(format!("*{}\r\n{}", words.len(), words.concat()).as_bytes()).await.unwrap();
+        self.send_text(&format!("*{}\r\n{}", words.len(), words.concat())).await;
+    }
+
+    pub(crate) async fn send_text(&mut self, text: &str) {
+        self.0.write_all(text.as_bytes()).await.unwrap();
     }
 
     /// The first line of an answer, or the text of a bulk string; empty when the connection has ended.
@@ -215,16 +219,29 @@ impl<F: Future<Output: Send> + Send + 'static> hyper::rt::Executor<F> for TestTa
     }
 }
 
+pub(crate) struct GrpcClient(hyper::client::conn::http2::SendRequest<Full<Bytes>>);
+
+impl GrpcClient {
+    pub(crate) async fn on(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Self {
+        let (sender, connection) =
+            hyper::client::conn::http2::handshake(TestTasks, TokioIo::new(stream)).await.unwrap();
+        tokio::spawn(connection);
+        Self(sender)
+    }
+
+    /// Asks for a lease of 30 s. Returns the status of the answer, or `None` if the connection has ended.
+    pub(crate) async fn grant(&mut self) -> Option<String> {
+        let request = http::Request::post("http://localhost/etcdserverpb.Lease/LeaseGrant")
+            .header("content-type", "application/grpc")
+            .header("te", "trailers")
+            .body(Full::new(Bytes::from_static(&[0, 0, 0, 0, 2, 8, 30])));
+        let (head, body) = finished(self.0.send_request(request.unwrap())).await.ok()?.into_parts();
+        let body = body.collect().await.unwrap();
+        Some(body.trailers().unwrap_or(&head.headers)["grpc-status"].to_str().unwrap().to_owned())
+    }
+}
+
 /// Asks for a lease of 30 s over gRPC; the status of the answer.
 pub(crate) async fn grant_over_grpc(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> String {
-    let (mut sender, connection) =
-        hyper::client::conn::http2::handshake(TestTasks, TokioIo::new(stream)).await.unwrap();
-    tokio::spawn(connection);
-    let request = http::Request::post("http://localhost/etcdserverpb.Lease/LeaseGrant")
-        .header("content-type", "application/grpc")
-        .header("te", "trailers")
-        .body(Full::new(Bytes::from_static(&[0, 0, 0, 0, 2, 8, 30])));
-    let (head, body) = finished(sender.send_request(request.unwrap())).await.unwrap().into_parts();
-    let body = body.collect().await.unwrap();
-    body.trailers().unwrap_or(&head.headers)["grpc-status"].to_str().unwrap().to_owned()
+    GrpcClient::on(stream).await.grant().await.unwrap()
 }

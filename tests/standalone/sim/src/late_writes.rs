@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 
 const HOST: &str = "late";
 /// The names that the writes lock.
-const NAMES: [&str; 5] = ["late-open", "late-new", "late-native", "late-http", "late-etcd"];
+const NAMES: [&str; 6] = ["late-open", "late-new", "late-native", "late-http", "late-resent", "late-etcd"];
 /// The last of those names, in base64.
 const ETCD_KEY: &str = "bGF0ZS1ldGNk";
 /// A pause and the delay of a link, which exceed the bound only together. The link often survives both.
@@ -49,9 +49,9 @@ impl LateWriter<'_> {
     async fn check(&self) -> Option<()> {
         self.sim.reset_policy().await;
         let lease = self.served(Method::POST, "/v3/lease/grant", Some(&json!({ "TTL": 300 }))).await;
-        let (open, mut idle) = (self.greeted().await?, self.greeted().await?);
+        let (open, resending) = (self.greeted().await?, self.greeted().await?);
 
-        let mut connections = self.hold_up(open, &lease["ID"]).await?;
+        let mut connections = self.hold_up(open, resending, &lease["ID"]).await?;
 
         for connection in &mut connections {
             let is_late = answer(connection).await.is_some_and(|text| text.contains("held the request up"));
@@ -63,17 +63,20 @@ impl LateWriter<'_> {
                     .broken("s11_late_writes", || format!("a late write at {} has locked {name}", self.node));
             }
         }
-        // The node has closed this connection if it was without a leader for long.
-        drop(idle.write_all(set("late-idle").as_bytes()).await);
-        if let Some(text) = answer(&mut idle).await.filter(|text| !text.starts_with("+OK")) {
-            self.sim
-                .broken("s11_late_writes", || format!("a new write on an old connection is answered {text}"));
+        let mut later = self.send(&set("late-never")).await?;
+        if let Some(text) = answer(&mut later).await.filter(|text| !text.starts_with("+OK")) {
+            self.sim.broken("s11_late_writes", || format!("a write on a new connection is answered {text}"));
         }
         Some(())
     }
 
     /// Sends the writes to a node that stands still, and lets it go on. Returns their connections.
-    async fn hold_up(&self, mut open: SimStream, etcd_lease: &Value) -> Option<Vec<SimStream>> {
+    async fn hold_up(
+        &self,
+        mut open: SimStream,
+        mut resending: SimStream,
+        etcd_lease: &Value,
+    ) -> Option<Vec<SimStream>> {
         let mut random = self.sim.random("late writes");
         let (_, node) = self.sim.running().into_iter().find(|(name, _)| *name == self.node)?;
         let is_on_link =
@@ -101,12 +104,16 @@ impl LateWriter<'_> {
         ] {
             connections.push(self.send(&write).await?);
         }
-        if is_on_link {
-            sleep(SHORT_PAUSE).await;
-        } else {
-            sleep(Duration::from_millis(random.between(1_020, 3_000))).await;
-        }
+        let pause =
+            if is_on_link { SHORT_PAUSE } else { Duration::from_millis(random.between(1_020, 3_000)) };
+        sleep(pause).await;
         node.process.resume();
+        if !is_on_link {
+            // A paused machine may drop a write, which the client's kernel then sends again. The node may have closed the connection.
+            sleep(Duration::from_millis(random.between(50, 2 * pause.as_millis() as u64))).await;
+            drop(resending.write_all(set(NAMES[4]).as_bytes()).await);
+            connections.push(resending);
+        }
         sleep(SETTLED_AFTER).await;
         self.set_delay(&self.node, QUICK_LINK);
         sleep(SLOW_LINK).await;

@@ -19,9 +19,6 @@ use std::sync::atomic::Ordering::Relaxed;
 /// After this many attempts, the first command of a pipeline is retried alone, so that a contended name doesn't hold up the
 /// others.
 const SHARED_ROUNDS_MAX: usize = 3;
-/// A connection is closed after this many late writes in a row. While its client keeps it busy, the node can't see where the old
-/// commands end.
-const LATE_WRITES_MAX: u8 = 16;
 
 /// What the rounds so far have found.
 pub(super) struct Rounds<'a> {
@@ -86,11 +83,11 @@ impl<'a> Rounds<'a> {
             let fault = CommandFault::of(&problem).ok_or(OutcomeLost)?;
             // After an error, ioredis and Lettuce don't repeat a script, which may be a renewal. On a new connection they do. A plain
             // command gets the error, because they might also repeat a `DEL` that their program has given up.
-            if problem.is_late()
-                && answers.len() == 1
-                && (is_script || user.late_writes.fetch_add(1, Relaxed) >= LATE_WRITES_MAX)
-            {
-                return Err(OutcomeLost);
+            if problem.is_late() && answers.len() == 1 {
+                if is_script {
+                    return Err(OutcomeLost);
+                }
+                user.was_late.store(true, Relaxed);
             }
             if is_passing(&problem) && problem.code != Code::RateLimited && !problem.is_late() {
                 return Ok(Decided::refused(fault, answers.len()));
@@ -156,7 +153,7 @@ impl<'a> Rounds<'a> {
         {
             return self.user.extend(footprint).await;
         }
-        self.user.write(footprint).await.inspect(|_| self.user.late_writes.store(0, Relaxed))
+        self.user.write(footprint).await
     }
 
     /// Whether the run had a time of day that is good for what it did.

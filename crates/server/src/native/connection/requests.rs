@@ -94,6 +94,7 @@ impl<S: ClientStream> Connection<'_, S> {
         if let Some(Request::Acquire(Acquire { request_id: None, .. })) = request
             && let Some(problem) = self.stream.input().and_then(|input| late::refusal(&input.delay()))
         {
+            self.was_late = true;
             let Refused { problem, position } = *self.shared.refuse(problem);
             return self.answer(subject, tag, CallEnd::at((problem.into(), position)));
         }
