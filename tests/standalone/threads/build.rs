@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The files that are taken whole, below `crates/`.
-const FILES: [&str; 28] = [
+const FILES: [&str; 29] = [
     "process/src/task_thread.rs",
     "replica/src/storage/log_store/writer.rs",
     "replica/src/storage/log_store/writer/thread.rs",
@@ -27,6 +27,7 @@ const FILES: [&str; 28] = [
     "replica/src/leadership.rs",
     "replica/src/log_answer.rs",
     "replica/src/measures.rs",
+    "replica/src/state_machine/missed_entries.rs",
     "replica/src/state_machine/observer.rs",
     "replica/src/state_machine/own_entries.rs",
     "replica/src/state_machine/pending_calls.rs",

@@ -218,6 +218,6 @@ fn every_tool_gives_the_reason_for_which_a_cluster_refuses_all_acquires() {
     }
 
     side_by_side(cases, |(code, (reason, cause))| {
-        cause(&|nodes, index| check_every_tool(nodes, index, code, reason))
+        cause(&|nodes, index| check_every_tool(nodes, index, code, reason));
     });
 }

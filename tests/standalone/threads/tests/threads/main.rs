@@ -54,3 +54,9 @@ mod task_thread {
 mod measures {
     include!(concat!(env!("OUT_DIR"), "/measures.rs"));
 }
+
+/// It decides only what the metrics count.
+#[allow(dead_code, unreachable_pub, reason = "checked in its own crate")]
+mod missed_entries {
+    include!(concat!(env!("OUT_DIR"), "/missed_entries.rs"));
+}
