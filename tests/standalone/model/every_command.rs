@@ -1,7 +1,7 @@
 //! Runs random histories in which every command meets every other.
 //!
 //! A history begins with one cluster at a random feature level. Its clients and its operator send commands of all kinds. The
-//! cluster imports keys, becomes the root of up to three cells, is lost and restored from a backup, and splits and merges as a
+//! cluster imports keys, becomes the root of up to three cells, is lost and restored from any of its backups, and splits and merges as a
 //! priority cluster. `phase` says which commands each part of a history favours.
 //! `checks` says what must hold after every entry, and `observer` what must hold from one entry to the next.
 //!
@@ -22,6 +22,7 @@ mod moves;
 mod observer;
 mod phase;
 mod random;
+mod restores;
 mod settings;
 mod topology;
 

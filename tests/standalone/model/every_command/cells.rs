@@ -89,7 +89,7 @@ impl RandomHistory {
     }
 
     pub(super) fn note_backup(&self, at: usize) -> Option<Command> {
-        let backup = self.clusters[at].backups.last()?;
+        let backup = &self.clusters[at].backups.iter().rfind(|backup| !backup.is_abandoned)?.table;
         cell(CellCommand::NoteBackup(SavedBackup {
             revision: backup.revision(),
             cells: backup.federation()?.all(),

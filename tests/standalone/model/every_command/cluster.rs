@@ -7,7 +7,7 @@ use kunci_core::import::ImportNames;
 use kunci_core::key::tree::ConnectionNumber;
 use kunci_core::session::SessionClaim;
 use kunci_core::{DUE_PER_ENTRY_MAX, LockTable};
-use kunci_types::{ClusterTime, LeaseId, ResourceName, SessionId};
+use kunci_types::{ClusterTime, LeaseId, ResourceName, SessionId, WallTime};
 
 pub(super) struct ModelCluster {
     pub(super) id: ClusterId,
@@ -24,13 +24,21 @@ pub(super) struct ModelCluster {
     pub(super) is_candidate: bool,
     /// The lost cell whose place this candidate is to take without a backup.
     pub(super) replaces: Option<(FederationId, CellNumber)>,
-    pub(super) backups: Vec<LockTable>,
+    pub(super) backups: Vec<ModelBackup>,
     /// Its last reports, of which another cell may get any.
     pub(super) reports: Vec<CellReport>,
     /// The commands that may reach it again, however late.
     pub(super) repeatable: Vec<Command>,
     pub(super) sessions: Vec<SessionClaim>,
     pub(super) tree_sessions: Vec<(SessionId, ConnectionNumber)>,
+}
+
+#[derive(Clone)]
+pub(super) struct ModelBackup {
+    pub(super) table: LockTable,
+    pub(super) saved_at: WallTime,
+    /// Whether an older backup was restored since.
+    pub(super) is_abandoned: bool,
 }
 
 /// What the clients and the operator remember, whichever cluster they asked.

@@ -14,9 +14,11 @@ use kunci_core::reply::Reply;
 use kunci_core::session::{SessionClaim, SessionCommand, SessionReply};
 use kunci_core::view::WITHOUT_END_MS;
 use kunci_core::{FEATURE_LEVEL, LockTable};
-use kunci_types::ReplicationMode;
+use kunci_types::{ReplicationMode, WallTime};
 use std::collections::{BTreeSet, VecDeque};
 
+/// The wall clock at the beginning of a history: a time in 2027.
+const WALL_MS_AT_FIRST: u64 = 1_800_000_000_000;
 const PHASES: usize = 12;
 const STEPS_PER_PHASE: usize = 400;
 /// The most steps that unfinished work may need once the clients have stopped.
@@ -34,6 +36,12 @@ pub(super) struct RandomHistory {
     /// How often the current phase draws each kind.
     weights: Vec<(CommandKind, u64)>,
     now_ms: u64,
+    /// The time that has passed only on the wall clock.
+    pub(super) idle_ms: u64,
+    /// The largest revision that any cluster has had, also one that is lost.
+    pub(super) largest_revision: u64,
+    /// The names of the federation's cells that were ever lost.
+    pub(super) lost_cells: BTreeSet<String>,
     effective_kinds: BTreeSet<CommandKind>,
     pub(super) steps: Vec<LoggedStep>,
 }
@@ -49,6 +57,9 @@ impl RandomHistory {
             observer: NameObserver::new(),
             weights: Vec::new(),
             now_ms: 0,
+            idle_ms: 0,
+            largest_revision: 0,
+            lost_cells: BTreeSet::new(),
             effective_kinds: BTreeSet::new(),
             steps: Vec::new(),
         }
@@ -73,7 +84,7 @@ impl RandomHistory {
             let is_asked = |at: &usize| !self.is_spare(&self.clusters[*at]) || self.random.one_in(4);
             let at = self.random.any((0..self.clusters.len()).filter(is_asked)).unwrap();
             if self.random.one_in(30) {
-                let backup = checks::through_backup(&self.clusters[at].table);
+                let backup = self.backup_of(at);
                 self.clusters[at].backups.push(backup);
             } else if self.random.one_in(phase.loss_one_in()) {
                 if self.random.one_in(2) { self.lose_without_backup(at) } else { self.restore(at) }
@@ -99,6 +110,10 @@ impl RandomHistory {
 
     pub(super) fn table(&self, at: usize) -> &LockTable {
         &self.clusters[at].table
+    }
+
+    pub(super) fn wall_time(&self) -> WallTime {
+        WallTime::from_ms(WALL_MS_AT_FIRST + self.now_ms + self.idle_ms)
     }
 
     fn pass(&mut self, ms: u64) {
@@ -161,6 +176,7 @@ impl RandomHistory {
 
         let applied = checks::apply(cluster, &entry);
 
+        self.largest_revision = self.largest_revision.max(cluster.table.revision().get());
         let has_effect = |(kind, digest): &(CommandKind, u128)| {
             *kind == CommandKind::ReadEtcdSessions || *digest != cluster.table.digest()
         };

@@ -1,21 +1,16 @@
-//! The steps of a history that aren't commands: clusters are formed, lost, restored, split and healed.
+//! The steps of a history that aren't commands: clusters are formed, lost for good, split and healed.
 
-use super::checks;
 use super::cluster::ModelCluster;
 use super::history::RandomHistory;
 use super::log::LoggedStep;
-use super::phase::HistoryPhase;
 use kunci_core::cell::{
     CellNumber, CellSet, CellStanding, ClusterId, LEVEL_OF_CELLS, LEVEL_OF_LIVE_MOVES, REVISION_LAG_MAX,
 };
 use kunci_core::command::{Command, RaiseRevision};
 use kunci_core::{FEATURE_LEVEL, LockTable};
-use kunci_types::{CloseFor, ReplicationMode, Revision};
-use std::collections::VecDeque;
+use kunci_types::{ReplicationMode, Revision};
 
 const CLUSTERS_MAX: usize = 3;
-/// Each loss of a cell may triple the revisions, so none is lost above this one.
-const REVISION_OF_LOSSES_MAX: u64 = 1 << 47;
 /// More revisions than a history uses between two restores, or at one side of a split.
 const REVISIONS_AHEAD: u64 = 1 << 24;
 
@@ -27,7 +22,7 @@ impl RandomHistory {
         self.apply(self.clusters.len() - 1, ModelCluster::forming(level));
     }
 
-    fn cluster_of(&self, name: String, table: LockTable) -> ModelCluster {
+    pub(super) fn cluster_of(&self, name: String, table: LockTable) -> ModelCluster {
         let id = ClusterId::from(u128::from(self.random.unique()));
         ModelCluster::of(id, name, table, self.random.one_of([None, None, Some(1), Some(3)]))
     }
@@ -67,79 +62,6 @@ impl RandomHistory {
         }
     }
 
-    /// Loses a cluster, and restores one of its backups. A cell takes its old place, or leaves its federation for good.
-    pub(super) fn restore(&mut self, at: usize) {
-        let lost = &self.clusters[at];
-        let has_others = |table: &LockTable| table.federation().is_some_and(|view| !view.others().is_empty());
-        let stays_cell = has_others(&lost.table) && !self.random.one_in(6);
-        let federation = |table: &LockTable| table.federation().map(|view| view.id);
-        let fits = |backup: &&LockTable| {
-            !stays_cell || (has_others(backup) && federation(backup) == federation(&lost.table))
-        };
-        // The others must know of the cell to replace it, and no cell may be known only to the lost one.
-        let is_known = !stays_cell || self.all_cells_know_each_other();
-        let backup = self.random.any(lost.backups.iter().filter(fits));
-        let Some(backup) = backup.filter(|_| is_known && !lost.is_candidate && self.has_revisions_for_loss())
-        else {
-            return;
-        };
-        let replication = self.random.one_of([self.replication, self.replication, ReplicationMode::Quorum]);
-        self.restore_from(at, &backup.clone(), (!stays_cell).then_some(replication));
-    }
-
-    /// Restores a fresh backup if the phase needs another kind of cluster.
-    pub(super) fn prepare_for(&mut self, phase: HistoryPhase) {
-        let (replication, is_alone) = match phase {
-            HistoryPhase::Mixed => return,
-            HistoryPhase::Imports => (ReplicationMode::Quorum, true),
-            HistoryPhase::Splits => (ReplicationMode::Priority, true),
-            HistoryPhase::Moves | HistoryPhase::Losses => (ReplicationMode::Quorum, false),
-        };
-        let at = self.clusters.iter().position(|one| !one.is_candidate).unwrap();
-        if replication != self.replication || (is_alone && self.table(at).federation().is_some()) {
-            self.restore_from(at, &checks::through_backup(self.table(at)), Some(replication));
-        }
-    }
-
-    fn has_revisions_for_loss(&self) -> bool {
-        self.revision_ahead().get() < REVISION_OF_LOSSES_MAX
-    }
-
-    /// With `alone`, the restored cluster has that replication mode, and all other clusters stop.
-    fn restore_from(&mut self, at: usize, backup: &LockTable, alone: Option<ReplicationMode>) {
-        let (lost, stays_cell) = (&self.clusters[at], alone.is_none());
-        let mut table = backup.after_restore(
-            self.revision_ahead(),
-            self.random.one_of([
-                CloseFor::from_ms(0),
-                CloseFor::from_ms(2_000),
-                backup.close_after_restore(),
-            ]),
-        );
-        let id = ClusterId::from(u128::from(self.random.unique()));
-        table.set_restored_cell(stays_cell.then_some(id));
-        let name = if stays_cell { lost.name.clone() } else { "root".into() };
-        let text = format!(
-            "{} is lost, and its backup of revision {} is restored as {name}",
-            lost.name,
-            backup.revision()
-        );
-        self.steps.push(LoggedStep::Other(text));
-        // Once a backup is restored, the later ones of the lost cluster must not be: docs/cells.md says why.
-        let backups =
-            lost.backups.iter().filter(|other| other.revision() <= backup.revision()).cloned().collect();
-        let restored = ModelCluster { id, backups, ..self.cluster_of(name, table) };
-        restored.table.check();
-        self.observer.forget_contents();
-        let Some(replication) = alone else {
-            self.clusters[at] = restored;
-            return self.apply(at, vec![Command::TakeOver]);
-        };
-        (self.clusters, self.unmerged) = (vec![restored], VecDeque::new());
-        self.replication = replication;
-        self.apply(0, vec![Command::TakeOver]);
-    }
-
     /// Loses a cell that has no backup. An empty cluster takes its place, or else the root gives it up.
     pub(super) fn lose_without_backup(&mut self, at: usize) {
         let Some(view) = self.table(at).federation().filter(|view| !view.others().is_empty()).cloned() else {
@@ -151,10 +73,11 @@ impl RandomHistory {
         };
         let mut cells = self.clusters.iter().filter(|one| one.table.federation().is_some());
         let is_ready = cells.all(|one| is_close(one) && one.table.feature_level() >= LEVEL_OF_LIVE_MOVES);
-        if !is_ready || !self.all_cells_know_each_other() || !self.has_revisions_for_loss() {
+        if !is_ready || !self.all_cells_know_each_other() {
             return;
         }
         let lost = self.clusters.remove(at);
+        self.lost_cells.insert(lost.name.clone());
         self.steps.push(LoggedStep::Other(format!("{} is lost without a backup", lost.name)));
         self.observer.forget_contents();
         if view.me == CellNumber::ROOT || self.random.one_in(4) {
@@ -164,7 +87,7 @@ impl RandomHistory {
     }
 
     /// Whether each cell lists exactly the running ones, and none is being removed.
-    fn all_cells_know_each_other(&self) -> bool {
+    pub(super) fn all_cells_know_each_other(&self) -> bool {
         let views = || self.clusters.iter().filter_map(|one| one.table.federation());
         let running: CellSet = views().map(|view| view.me).collect();
         views().all(|view| {
@@ -172,9 +95,8 @@ impl RandomHistory {
         })
     }
 
-    fn revision_ahead(&self) -> Revision {
-        let largest = self.clusters.iter().map(|cluster| cluster.table.revision().get()).max();
-        Revision::new(largest.unwrap() + REVISIONS_AHEAD).unwrap()
+    pub(super) fn revision_ahead(&self) -> Revision {
+        Revision::new(self.largest_revision + REVISIONS_AHEAD).unwrap()
     }
 
     pub(super) fn is_split(&self) -> bool {
