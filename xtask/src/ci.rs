@@ -107,7 +107,7 @@ const RELEASE: &[Stage] = &[
                 "cargo xtask conformance table --only clock --sample 8 --seed {seed}",
                 "cargo xtask conformance search --sample 8 --seed {seed}",
                 "{shipped} cargo xtask fairness --check",
-                "cargo xtask packages --built {built} debian containers",
+                "cargo xtask packages --built {built} debian services containers",
                 "{shipped} cargo xtask docs site",
             ],
         ],
