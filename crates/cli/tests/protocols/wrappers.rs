@@ -208,11 +208,12 @@ fn a_process_that_finishes_the_output_of_a_successful_command_is_waited_for() {
     assert_eq!((ran.code, ran.stdout.as_str()), (Some(0), "output\n"), "{ran:?}");
 }
 
-/// After TERM it lets a worker finish with the code 7, prints that, and leaves two processes behind.
-fn supervisor() -> String {
+/// After TERM it makes the file `stop`, prints its worker's exit code, and leaves two processes behind. The worker exits with 7 once
+/// the file `awaited` exists.
+fn supervisor(awaited: &str) -> String {
     format!(
         "trap ': > stop' TERM; {SLEEPER} & setsid {SLEEPER} & \
-         sh -c 'echo $$ >> pids; until [ -e stop ]; do sleep 0.01; done; exit 7' & \
+         sh -c 'echo $$ >> pids; until [ -e {awaited} ]; do sleep 0.01; done; exit 7' & \
          until [ -e stop ]; do sleep 0.01; done; wait $!; echo $?"
     )
 }
@@ -224,7 +225,9 @@ fn a_supervisor_stops_its_own_workers_and_then_what_it_left_gets_term() {
         if cfg!(portable) && wrapper == "guard" {
             continue;
         }
-        let wrapped = Wrapped::start(&server, wrapper, &supervisor());
+        // A worker that gets TERM too would race with its supervisor's file.
+        let awaited = if wrapper == "exec r" { "nothing" } else { "stop" };
+        let wrapped = Wrapped::start(&server, wrapper, &supervisor(awaited));
         let all = wrapped.numbers("pids", 3);
         signal(wrapped.process.id(), "TERM");
         assert_eq!(finish(wrapped.process).stdout, code, "{wrapper}");

@@ -95,7 +95,7 @@ fn a_control_that_cannot_be_carried_out_says_what_is_expected() {
         ("answers", r#"{"op":"acquire","do":"refuse","code":"held"}"#, 400, "with hold or lose"),
         ("links", r#"{"do":"slow"}"#, 400, "`cut`, `silent`, `back`"),
         ("hold", r#"{"resource":"r","release":"r"}"#, 400, "release alone"),
-        ("hold", r#"{"resource":"r","ttlMs":9}"#, 422, "expected 10 to"),
+        ("hold", r#"{"resource":"r","ttlMs":9}"#, 422, "expected 10ms to"),
         ("leader", r#"{"do":"none"}"#, 400, "with ms"),
         ("reset", "[]", 400, "a JSON object"),
     ] {

@@ -155,5 +155,8 @@ async fn lettuce_subscribes_to_its_thirteen_channels_without_a_token() {
     node.connect().ask("AUTH right; PUBLISH failover-end secret").await;
     assert_eq!(program.answer().await, "*3 message failover-end secret");
     show(&node, at("b:2"));
-    assert_eq!(lettuce.answer().await, "*3 message +sdown master m a 1");
+    // Messages on different channels may come in either order.
+    let mut heard = [lettuce.answer().await, lettuce.answer().await];
+    heard.sort();
+    assert_eq!(heard, ["*3 message +sdown master m a 1", "*3 message +switch-master m a 1 b 2"]);
 }
