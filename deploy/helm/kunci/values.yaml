@@ -44,7 +44,7 @@ form: install
 rolloutGuard:
   # Admission policies hold a rollout while a node is down. Without them, a pod is updated only when you evict or delete it.
   enabled: true
-  # Creates those policies, which needs rights beyond the namespace. If it is off and no administrator has installed them, rollouts are unguarded.
+  # Creates those policies, which needs rights beyond the namespace. Turn it off if an administrator has installed them, or to accept unguarded rollouts.
   create: true
 updateStrategy:
   # With `partition: 2`, the first two pods aren't updated. It needs the guard.

@@ -107,7 +107,7 @@ def end_finished_work() -> None:
 
 @lru_cache(maxsize=1)
 def _finish_before_child_exits(reactor: Reactor) -> None:
-    """A forked child of `multiprocessing` runs that module's finalizers, and nothing of `atexit`."""
+    """A forked child of `multiprocessing` runs that module's finalizers, but not `atexit`."""
 
     def finish() -> None:
         end_finished_work()
