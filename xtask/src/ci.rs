@@ -32,11 +32,16 @@ const CI: &[Stage] = &[
             "KUNCI_BIN=target/debug/kunci cargo xtask sdk",
             "KUNCI_BIN=target/debug/kunci cargo xtask compatibility",
             "KUNCI_BIN=target/debug/kunci cargo xtask compatibility --tests-of 0.3.0 --changed python typescript go java",
-            "cargo xtask upgrade --build-only",
-            "KUNCI_BIN=target/debug/kunci cargo xtask compatibility --tests-of 0.3.0 command-line",
         ]],
         background: &[
-            &[FORMAT, TIDY, "cargo xtask sim --build-only", CLIPPY, "cargo xtask system tools"],
+            &[
+                FORMAT,
+                TIDY,
+                "cargo xtask sim --build-only",
+                "cargo xtask upgrade --build-only",
+                CLIPPY,
+                "cargo xtask system tools",
+            ],
             &["cargo xtask lint links dependencies packaging"],
         ],
     },
@@ -86,7 +91,7 @@ const RELEASE: &[Stage] = &[
                 "{shipped} cargo xtask long-run --control",
                 "{shipped} cargo xtask long-run --duration 20m --seed {seed}",
                 // Some of these tests need the build with assertions.
-                "cargo xtask compatibility --tests-of 0.3.0 rust pages",
+                "cargo xtask compatibility --tests-of 0.3.0 rust command-line pages",
                 "cargo xtask compatibility --tests-of 0.2.0 python typescript go java rust command-line pages",
             ],
         ],
