@@ -19,6 +19,7 @@ use durable::{make_directory, settle_names};
 pub(crate) use durable::{put_in_place, sync_directory};
 pub(crate) use error::doing;
 pub use error::{DirectoryError, IF_NO_NODE_STARTS};
+pub(crate) use filled::left_by_unfinished_restore;
 pub use identity::{DIRECTORY_FORMAT, Identity};
 pub(crate) use identity::{Started, draw_cluster_id, identity_file};
 pub(crate) use inspect::inspect;
@@ -206,8 +207,11 @@ fn check_expected(path: &Path, identity: &Identity, expected: Expected) -> Resul
     Ok(())
 }
 
-/// Data of an earlier node in the directory, if there is any.
+/// Data of an earlier node in a directory without an identity, if there is any. Fails if a restore there didn't finish.
 fn existing_data(files: &dyn Files, path: &Path) -> Result<Option<String>, DirectoryError> {
+    if let Some(old_data) = left_by_unfinished_restore(files, path).pop() {
+        return Err(DirectoryError::RestoreUnfinished { directory: path.to_owned(), old_data });
+    }
     if scan::has_log(files, &path.join("log"))? {
         return Ok(Some("a log".to_owned()));
     }

@@ -8,7 +8,7 @@ use super::{beginning, log};
 use crate::config::Settings;
 use kunci_replica::{Member, PeerSecurity, Replica, ReplicaConfig};
 use kunci_types::NodeId;
-use rustix::fs::{Access, access};
+use rustix::fs::{Access, access, statvfs};
 use std::fs::{File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::net::TcpListener;
@@ -106,6 +106,13 @@ fn check_may_write(data: &Path) -> Result<(), String> {
                 "write to {path}: {error}; the node's account needs a data directory that it may write to"
             )
         })?;
+    }
+    // A file system may keep some blocks for root, or not know its size.
+    let is_root = rustix::process::geteuid().is_root();
+    if statvfs(existing)
+        .is_ok_and(|disk| disk.f_blocks > 0 && 0 == if is_root { disk.f_bfree } else { disk.f_bavail })
+    {
+        return Err(format!("the disk of {} is full; a node needs free space to start", existing.display()));
     }
     if existing.is_dir() { Ok(()) } else { Err(format!("{} is no directory", existing.display())) }
 }

@@ -3,6 +3,7 @@
 use crate::helpers::AtNode as _;
 use kunci_harness::cluster::{acquire, cluster, done, refused, voters};
 use kunci_harness::node::{Node, call};
+use kunci_harness::small_disk::SmallDisk;
 use kunci_harness::{Cluster, free_port, tempdir, until};
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
@@ -125,6 +126,35 @@ fn a_backup_whose_tokens_are_ahead_of_the_clock_is_restored_only_with_a_floor() 
     assert!(!new.exists());
     let floor = said.split_once("give --token-floor ").unwrap().1.split(',').next().unwrap();
     assert!(json(&format!("{} --token-floor {floor}", restore(&new)))["revision"].as_u64() > Some(3 << 50));
+}
+
+#[test]
+fn a_restore_that_fails_after_it_has_moved_the_old_data_lets_no_node_start_and_can_be_repeated() {
+    let directory = tempdir();
+    let disk = SmallDisk::mount(directory.path(), 600 << 10);
+    let (data, file, filler) =
+        (disk.path.join("data"), directory.path().join("saved"), disk.path.join("filler"));
+    let node = Node::serving(&data, free_port(), &[]);
+    done(&format!("backup save {} --endpoints {}", file.display(), node.http()));
+    node.kill();
+    let at_data = format!("--data {}", data.display());
+    let restore = format!("backup restore {} {at_data} --move-old-data", file.display());
+    let addresses = "--listen 127.0.0.1:0 --peer 127.0.0.1:0";
+    done(&format!("{restore} --token-floor {}", 3_u64 << 50));
+    let shrink = std::process::Command::new("mount").args(["-o", "remount,size=8m"]).arg(&disk.path).status();
+    assert!(shrink.unwrap().success());
+    assert!(std::fs::write(&filler, vec![1; 8 << 20]).is_err());
+    assert!(refused(1, &format!("config check {at_data} {addresses}")).contains("is full"));
+
+    let said = refused(1, &restore);
+
+    assert!(said.contains("No space left") && said.contains("files are now in"), "{said}");
+    std::fs::remove_file(filler).unwrap();
+    for command in ["config check", "server"] {
+        let said = refused(1, &format!("{command} {at_data} {addresses}"));
+        assert!(said.contains("a restore there didn't finish"), "{said}");
+    }
+    assert!(json(&restore)["revision"].as_u64() > Some(3 << 50));
 }
 
 #[test]

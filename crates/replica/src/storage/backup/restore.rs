@@ -3,7 +3,7 @@
 use super::{Backup, OtherEvidence, first_state};
 use crate::members::FOUNDER;
 use crate::storage::data_directory::{
-    DataDirectory, DirectoryError, Identity, OLD_DATA, doing, draw_cluster_id,
+    DataDirectory, DirectoryError, Identity, OLD_DATA, doing, draw_cluster_id, left_by_unfinished_restore,
 };
 use crate::storage::replay::caught;
 use kunci_core::cell::RESTORE_CLOSURE;
@@ -245,11 +245,13 @@ impl Backup {
 }
 
 /// Where a restore of the earlier node's own state would continue, if that can be read. It shows tokens that got ahead of the clock
-/// after the backup.
+/// after the backup. A restore that didn't finish may have moved that state already.
 fn above_old_data(data: &Path) -> Option<Revision> {
     // The time is used only if the log has no entry with one, and then the node has granted nothing.
     let evidence = OtherEvidence { revision: 0, made_at_ms: kunci_process::wall_time().map(WallTime::as_ms) };
-    Backup::salvage(data, evidence).ok()?.check_restore().ok()
+    let mut directories = left_by_unfinished_restore(&*kunci_process::files::current(), data);
+    directories.push(data.to_owned());
+    directories.iter().filter_map(|old| Backup::salvage(old, evidence).ok()?.check_restore().ok()).max()
 }
 
 /// Fails unless a backup of `table` can be read, and a new cluster can begin from it.

@@ -42,6 +42,27 @@ pub enum DirectoryError {
         found: PathBuf,
     },
 
+    /// A restore has moved the old files, and then failed.
+    #[error("{cause}; nothing was restored, and the old node's files are now in {}: remove the cause, and repeat this command", old_data.display())]
+    MovedWithoutRestore {
+        /// Where the old files are.
+        old_data: PathBuf,
+        /// Why the restore failed.
+        cause: Box<Self>,
+    },
+
+    /// The directory is as such a restore has left it.
+    #[error(
+        "data directory {} has an old node's files in {}, but no identity file, so a restore there didn't finish; repeat that \
+        restore, or move those files out of the data directory if this is to be a new node", directory.display(), old_data.display()
+    )]
+    RestoreUnfinished {
+        /// The data directory.
+        directory: PathBuf,
+        /// Where the old files are.
+        old_data: PathBuf,
+    },
+
     /// Data without an identity.
     #[error(
         "data directory {} holds {found} but no identity file; refusing to start as a new node beside existing \

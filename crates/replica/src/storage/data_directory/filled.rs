@@ -9,7 +9,7 @@ use super::{DataDirectory, DirectoryError, Identity, Stores, doing, private};
 use crate::storage::log_store::{LogOptions, LogStore};
 use crate::storage::snapshot_store::SnapshotStore;
 use kunci_process::files::{self, Files};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// A new file system has this directory, and a data directory is often a volume of its own.
@@ -38,8 +38,20 @@ impl DataDirectory {
         }
         private::close(files, path);
         let directory = Self { files: Arc::clone(&disk), path: path.to_owned(), identity, _lock: lock };
-        let (log_directory, snapshots_directory) =
-            (directory.log_directory(), directory.snapshots_directory());
+        directory.fill(fill).await.map_err(|cause| match old_data.filter(|old| files.exists(old)) {
+            Some(old) => {
+                DirectoryError::MovedWithoutRestore { old_data: old.to_owned(), cause: Box::new(cause) }
+            }
+            None => cause,
+        })
+    }
+
+    async fn fill(
+        &self,
+        fill: impl AsyncFnOnce(Stores) -> Result<(), DirectoryError>,
+    ) -> Result<(), DirectoryError> {
+        let (files, path, identity) = (&*self.files, self.path(), self.identity);
+        let (log_directory, snapshots_directory) = (self.log_directory(), self.snapshots_directory());
         make_directory(files, &log_directory)?;
         make_directory(files, &snapshots_directory)?;
         settle_names(files, path).await?;
@@ -51,18 +63,33 @@ impl DataDirectory {
 }
 
 /// The identity is moved first, so that no node starts from a part of the old files. The lock file stays, since it is held.
+/// If a file can't be moved, the others are put back.
 async fn move_node_files(files: &dyn Files, from: &Path, to: &Path) -> Result<(), DirectoryError> {
     let mut old = files.list(from).map_err(doing("list directory", from))?;
     old.retain(|path| private::is_of_node(path) && !path.ends_with("lock"));
     old.sort_by_key(|path| !path.ends_with("identity"));
-    for path in old {
+    let moved = |path: &Path| to.join(path.file_name().unwrap_or_default());
+    for (count, path) in old.iter().enumerate() {
         make_directory(files, to)?;
-        let moved = to.join(path.file_name().unwrap_or_default());
-        files.rename(&path, &moved).map_err(doing("move old data", &path))?;
+        if let Err(error) = files.rename(path, &moved(path)) {
+            for path in old[..count].iter().rev() {
+                files.rename(&moved(path), path).map_err(doing("put back old data", &moved(path)))?;
+            }
+            return Err(doing("move old data", path)(error));
+        }
         sync_directory(files, to).await?;
         sync_directory(files, from).await?;
     }
     Ok(())
+}
+
+/// The directories of old data in the data directory `path`, if it has no identity, because a restore there didn't finish.
+pub(crate) fn left_by_unfinished_restore(files: &dyn Files, path: &Path) -> Vec<PathBuf> {
+    let mut all = files.list(path).unwrap_or_default();
+    let has_identity = all.iter().any(|found| found.ends_with("identity"));
+    all.retain(|found| !has_identity && private::is_old_data(found));
+    all.sort();
+    all
 }
 
 fn check_is_empty(files: &dyn Files, directory: &Path, but: &[&str]) -> Result<(), DirectoryError> {

@@ -57,9 +57,14 @@ pub(super) fn is_of_node(path: &Path) -> bool {
     OWN.contains(&&*name) || name.starts_with(AUDIT)
 }
 
+/// Whether a restore has moved an earlier node's files into this directory.
+pub(super) fn is_old_data(path: &Path) -> bool {
+    path.file_name().unwrap_or_default().to_string_lossy().starts_with(OLD_DATA)
+}
+
 fn is_expected(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    is_of_node(path) || name.starts_with("lost+found") || name.starts_with(OLD_DATA)
+    is_of_node(path) || name.starts_with("lost+found") || is_old_data(path)
 }
 
 #[cfg(test)]
