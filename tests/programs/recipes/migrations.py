@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+from functools import partial
 from pathlib import Path
 
 from halfway import HalfWay
@@ -45,7 +46,7 @@ class Migrations(HalfWay):
                 [line] = re.findall(r"kunci exec .* migrate\.sh", block(PAGE, "for instance in"))
                 first = self.hold(line, **database)
                 sleepers = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-                self.until_while_running("the migration runs", lambda: sql(sleepers), first)
+                self.until_while_running("the migration runs", partial(sql, sleepers), first)
                 second = self.queue("db/shop", line.split("db/shop ")[1], **database)
 
                 self.stop(stop, first.process.pid)
