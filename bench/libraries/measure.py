@@ -94,7 +94,7 @@ def measure(row: Row, options: argparse.Namespace) -> list[list[Round]]:
     lines = printed.splitlines()
     if len(lines) != len(phases):
         raise Failed(f"the driver printed {len(lines)} lines, expected {len(phases)}:\n{printed}")
-    rounds = [Round(*map(float, line.split())) for line in lines[len(warm_up) :]]
+    rounds = [Round(*map(float, line.split()[:3])) for line in lines[len(warm_up) :]]
     if any(each.cycles == 0 for each in rounds):
         raise Failed("a round ended before its first cycle began: raise --seconds")
     return [rounds[column :: len(options.callers)] for column in range(len(options.callers))]

@@ -4,6 +4,7 @@
 #   run.sh [OPTION]...             prepares, then measures
 #   run.sh prepare [LANGUAGE]...   builds the drivers into target/libraries
 #   run.sh measure [OPTION]...     prints the table; --help lists the options
+#   run.sh hot [OPTION]...         prints the table of one hot name, with the drivers for Go and Java
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")" && pwd)
@@ -60,8 +61,10 @@ prepare() {
 
 measure() { exec python3 -B "$here/measure.py" "$@"; }
 
+hot() { exec python3 -B "$here/hot.py" "$@"; }
+
 case ${1:-} in
-prepare | measure) "$@" ;;
+prepare | measure | hot) "$@" ;;
 -h | --help) sed -n 's/^# //p; /^set /q' "$0" ;;
 *)
     prepare

@@ -23,7 +23,7 @@ const ttlSeconds = 30
 // A load runs one caller for each resource until the end, and returns the number of cycles.
 type load func(resources []string, end time.Time) int64
 
-var libraries = map[string]func(endpoints []string) load{"raw": onRaw, "kunci": onKunci, "concurrency": onEtcd}
+var libraries = map[string]func(endpoints []string) load{"raw": onRaw, "kunci": onKunci, "concurrency": onEtcd, "hot-etcd-mutex": onOneEtcdMutex}
 
 func onKunci(endpoints []string) load {
 	ctx := context.Background()
@@ -45,6 +45,25 @@ func onEtcd(endpoints []string) load {
 	check(err)
 	return onGoroutines(func(resource string) {
 		lock := concurrency.NewMutex(session, resource)
+		check(lock.Lock(ctx))
+		check(lock.Unlock(ctx))
+	})
+}
+
+// onOneEtcdMutex lets all callers compete for one mutex, which tells them apart by their sessions.
+func onOneEtcdMutex(endpoints []string) load {
+	ctx := context.Background()
+	client, err := etcd.New(etcd.Config{Endpoints: endpoints})
+	check(err)
+	var sessions sync.Map
+	return onGoroutines(func(caller string) {
+		session, ok := sessions.Load(caller)
+		if !ok {
+			begun, err := concurrency.NewSession(client, concurrency.WithTTL(ttlSeconds))
+			check(err)
+			session, _ = sessions.LoadOrStore(caller, begun)
+		}
+		lock := concurrency.NewMutex(session.(*concurrency.Session), "hot")
 		check(lock.Lock(ctx))
 		check(lock.Unlock(ctx))
 	})

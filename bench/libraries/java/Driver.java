@@ -7,6 +7,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Supplier;
 import kunci.client.Client;
 import kunci.client.HeldLock;
@@ -16,15 +17,29 @@ import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.provider.redis.spring.RedisLockProvider;
 import org.apache.curator.framework.CuratorFrameworkFactory;
+import org.apache.curator.framework.recipes.locks.InterProcessLock;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
+import org.apache.curator.framework.recipes.locks.InterProcessReadWriteLock;
+import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreV2;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 import org.redisson.Redisson;
+import org.redisson.api.RLock;
+import org.redisson.api.RScript;
+import org.redisson.client.codec.StringCodec;
 import org.redisson.config.Config;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 
-/** Counts the cycles of a Java library: Driver LIBRARY ENDPOINTS CALLERS:MILLISECONDS... */
+/**
+ * Counts the cycles of a Java library: Driver LIBRARY ENDPOINTS CALLERS:MILLISECONDS...
+ *
+ * <p>With {@code hot-} before the library, all callers use one resource, and a cycle that fails is
+ * counted instead of ending the program.
+ */
 public final class Driver {
   private static final Duration TTL = Duration.ofSeconds(30);
+  private static final int PERMITS = 1000;
+  private static final String SCRIPT = "return redis.call('hincrby', KEYS[1], 'count', 1)";
+  private static final LongAdder FAILURES = new LongAdder();
   private static final ExecutorService THREADS = Executors.newCachedThreadPool();
   private static final OperatingSystemMXBean SYSTEM =
       ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
@@ -57,19 +72,36 @@ public final class Driver {
 
   private static Caller connect(String library, String endpoints) throws Exception {
     return switch (library) {
-      case "kunci" -> onThread(onKunci(Client.connect(endpoints)));
       case "kunci-futures" -> onKunciFutures(Client.connect(endpoints));
-      case "curator" -> onThread(onCurator(endpoints));
-      case "redisson" -> onThread(onRedisson(endpoints));
       case "shedlock-kunci" ->
           onThread(onShedLock(new KunciLockProvider(Client.connect(endpoints), "", TTL)));
       case "shedlock-redis" -> onThread(onShedLock(redisProvider(endpoints)));
+      default ->
+          library.startsWith("hot-")
+              ? onOneResource(cycleOf(library.substring("hot-".length()), endpoints))
+              : onThread(cycleOf(library, endpoints));
+    };
+  }
+
+  /** A library may be followed by a kind of lock, as in {@code curator-read}. */
+  private static Cycle cycleOf(String library, String endpoints) throws Exception {
+    String[] parts = (library + "-mutex").split("-");
+    return switch (parts[0]) {
+      case "kunci" -> onKunci(parts[1], Client.connect(endpoints));
+      case "curator" -> onCurator(parts[1], endpoints);
+      case "redisson" -> onRedisson(parts[1], endpoints);
       default -> throw new IllegalArgumentException("found no library named " + library);
     };
   }
 
-  private static Cycle onKunci(Client client) {
-    return resource -> client.lock(resource).ttl(TTL).acquire().release();
+  private static Cycle onKunci(String kind, Client client) {
+    return switch (kind) {
+      case "mutex" -> resource -> client.lock(resource).ttl(TTL).acquire().release();
+      case "read" -> resource -> client.lock(resource).ttl(TTL).shared().acquire().release();
+      case "permit" ->
+          resource -> client.lock(resource).ttl(TTL).permits(1, PERMITS).acquire().release();
+      default -> throw new IllegalArgumentException("found no kind of lock named " + kind);
+    };
   }
 
   private static Caller onKunciFutures(Client client) {
@@ -100,7 +132,7 @@ public final class Driver {
             });
   }
 
-  private static Cycle onCurator(String endpoint) throws InterruptedException {
+  private static Cycle onCurator(String kind, String endpoint) throws InterruptedException {
     var client =
         CuratorFrameworkFactory.builder()
             .connectString(endpoint)
@@ -110,22 +142,50 @@ public final class Driver {
             .build();
     client.start();
     client.blockUntilConnected();
-    return resource -> {
-      var lock = new InterProcessMutex(client, "/" + resource);
-      lock.acquire();
-      lock.release();
+    return switch (kind) {
+      case "mutex" -> resource -> cycle(new InterProcessMutex(client, "/" + resource));
+      case "read" ->
+          resource -> cycle(new InterProcessReadWriteLock(client, "/" + resource).readLock());
+      case "permit" ->
+          resource ->
+              new InterProcessSemaphoreV2(client, "/" + resource, PERMITS).acquire().close();
+      default -> throw new IllegalArgumentException("found no kind of lock named " + kind);
     };
   }
 
-  private static Cycle onRedisson(String endpoint) {
+  private static void cycle(InterProcessLock lock) throws Exception {
+    lock.acquire();
+    lock.release();
+  }
+
+  private static Cycle onRedisson(String kind, String endpoint) {
     var config = new Config().setLockWatchdogTimeout(TTL.toMillis());
     config.useSingleServer().setAddress("redis://" + endpoint);
     var client = Redisson.create(config);
-    return resource -> {
-      var lock = client.getLock(resource);
-      lock.lock();
-      lock.unlock();
+    return switch (kind) {
+      case "mutex" -> resource -> cycle(client.getLock(resource));
+      case "fair" -> resource -> cycle(client.getFairLock(resource));
+      case "read" -> resource -> cycle(client.getReadWriteLock(resource).readLock());
+      case "permit" -> {
+        var semaphore = client.getSemaphore("hot");
+        semaphore.trySetPermits(PERMITS);
+        yield resource -> {
+          semaphore.acquire();
+          semaphore.release();
+        };
+      }
+      case "script" -> {
+        var script = client.getScript(StringCodec.INSTANCE);
+        yield key ->
+            script.eval(RScript.Mode.READ_WRITE, SCRIPT, RScript.ReturnType.VALUE, List.of(key));
+      }
+      default -> throw new IllegalArgumentException("found no kind of lock named " + kind);
     };
+  }
+
+  private static void cycle(RLock lock) {
+    lock.lock();
+    lock.unlock();
   }
 
   private static LockProvider redisProvider(String endpoint) {
@@ -149,6 +209,18 @@ public final class Driver {
         CompletableFuture.supplyAsync(() -> count(cycle, resource, end), THREADS);
   }
 
+  private static Caller onOneResource(Cycle cycle) {
+    return onThread(
+        own -> {
+          try {
+            cycle.run("hot");
+          } catch (Exception failure) {
+            FAILURES.increment();
+            System.err.println(failure);
+          }
+        });
+  }
+
   private static long count(Cycle cycle, String resource, long end) {
     long cycles = 0;
     try {
@@ -161,7 +233,7 @@ public final class Driver {
     return cycles;
   }
 
-  /** Returns the cycles, the seconds that they took, and the processor's seconds. */
+  /** Returns the cycles that succeeded, their seconds, the processor's, and the failures. */
   private static String measure(Caller caller, int callers, Duration length) {
     long used = SYSTEM.getProcessCpuTime();
     long start = System.nanoTime();
@@ -171,6 +243,8 @@ public final class Driver {
     }
     long cycles = counts.stream().mapToLong(CompletableFuture::join).sum();
     double seconds = (System.nanoTime() - start) / 1e9;
-    return cycles + " " + seconds + " " + (SYSTEM.getProcessCpuTime() - used) / 1e9;
+    double processor = (SYSTEM.getProcessCpuTime() - used) / 1e9;
+    long failures = FAILURES.sumThenReset();
+    return (cycles - failures) + " " + seconds + " " + processor + " " + failures;
   }
 }
