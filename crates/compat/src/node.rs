@@ -8,8 +8,9 @@ use futures::stream::BoxStream;
 use kunci_api::{Code, Problem};
 use kunci_core::key::{KeyEvent, KeyReply, KeyRequest, KeySelection, KeyView};
 use kunci_process::stall::InputWatch;
-use kunci_types::{ClientAddress, NodeId, RaftTerm, ResourceName, Revision};
+use kunci_types::{ClientAddress, Credentials, NodeId, RaftTerm, ResourceName, Revision};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The node that serves a client of one of these protocols.
 pub trait ProtocolNode: Send + Sync + 'static {
@@ -62,6 +63,12 @@ pub trait Keys: Send + Sync {
     /// Exempts the following writes from being refused as [late](Problem::is_late), or ends that. It is for renewals, and for a client
     /// that waits on purpose, as in `BLPOP` or in a lock's queue.
     fn allow_late(&self, _is_late_allowed: bool) {}
+
+    /// What a write of this client would be judged by now, apart from its keys. Clients of equal standing may share a request. With
+    /// `None` the client shares none.
+    fn standing(&self) -> Option<Standing<'_>> {
+        None
+    }
 
     /// What this node knows of a name that the client may lock, without asking the leader. It may be stale, so it is only
     /// good as a guess for the compares of a transaction.
@@ -120,6 +127,15 @@ pub trait Keys: Send + Sync {
     /// # Errors
     /// When access is required and the client isn't authenticated, or the node belongs to no cluster.
     fn cluster(&self) -> ProtocolResult<ClusterFacts>;
+}
+
+/// See [`Keys::standing`].
+#[derive(Debug, PartialEq, Eq)]
+pub struct Standing<'a> {
+    /// What the client has presented.
+    pub credentials: &'a Credentials,
+    /// How long stalls have held its request up.
+    pub delay: Duration,
 }
 
 /// The answer to a request.

@@ -15,6 +15,7 @@ mod frame;
 pub mod fuzzing;
 mod glob;
 mod helper;
+mod hot;
 pub(crate) mod import;
 mod job;
 mod knowledge;
@@ -41,8 +42,10 @@ pub use value::{adds_member, has_members};
 use crate::{Keys, ProtocolClient, ProtocolNode, ProtocolResult};
 use clock::DayClock;
 use connection::RedisConnection;
+use decide::{Decided, WaitingJobs};
 use futures::future::BoxFuture;
 use glob::Glob;
+use hot::HotNames;
 use kunci_core::key::{LEVEL_OF_LASTING_KEYS, LEVEL_OF_TIME_OF_DAY, ValueTag};
 use kunci_process::BoxedStream;
 use kunci_types::NodeId;
@@ -105,8 +108,7 @@ pub struct RedisParts {
     subscribers: Arc<Subscribers>,
     /// For clients that wait for an element. A push wakes them all, and the later ones then see that it is gone.
     pop_turns: Turns,
-    /// For clients whose write has failed against another's.
-    write_turns: Turns,
+    hot: HotNames<WaitingJobs, Box<Decided>>,
     polled: PolledKeys,
     own_tag: OnceLock<ValueTag>,
     connections: AtomicU64,
@@ -133,7 +135,7 @@ impl RedisServer {
             scripts: Arc::default(),
             subscribers,
             pop_turns: Turns::default(),
-            write_turns: Turns::default(),
+            hot: HotNames::default(),
             polled: PolledKeys::default(),
             own_tag: OnceLock::new(),
             connections: AtomicU64::default(),

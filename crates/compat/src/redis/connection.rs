@@ -415,7 +415,7 @@ impl RedisConnection {
             if self.stop.is_cancelled() {
                 return Err(Hangup::NodeStops);
             }
-            let decided = self.user.decide(&self.jobs, self.tracks_next()).await?;
+            let decided = self.user.decide(&self.jobs, self.tracking_use()).await?;
             self.note(&decided)?;
             self.jobs.drain(..decided.answers.len());
             for answer in &decided.answers {
@@ -451,7 +451,7 @@ impl RedisConnection {
     /// Decides one job at once.
     async fn decide(&mut self, job: &KeyJob) -> Served {
         let decided =
-            self.user.decide(std::slice::from_ref(job), self.tracks_next()).await.map_err(Hangup::from)?;
+            self.user.decide(std::slice::from_ref(job), self.tracking_use()).await.map_err(Hangup::from)?;
         self.note(&decided)?;
         self.track(&decided).await;
         Ok(decided.answers.into_iter().next().ok_or(Hangup::OutcomeUnknown)?)

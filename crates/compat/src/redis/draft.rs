@@ -68,6 +68,10 @@ pub(crate) trait NameSource {
     fn state(&mut self, name: &ResourceName) -> NameState;
     /// The state, if it is certain.
     fn fact(&self, name: &ResourceName) -> Option<&NameState>;
+    /// Whether the remaining time in the state is more than a guess.
+    fn knows_time(&self, name: &ResourceName) -> bool {
+        self.fact(name).is_some()
+    }
     /// Whether the client has the right to read a name.
     fn may_read(&self, name: &ResourceName) -> bool;
 }
@@ -90,6 +94,10 @@ pub(crate) struct Footprint {
     pub(crate) replaced: BTreeSet<ResourceName>,
     /// Whether it looked at a remaining time, which no compare can check.
     pub(crate) is_timed: bool,
+    /// Whether such a time was a guess.
+    pub(crate) has_guessed_time: bool,
+    /// Whether it used a key's fencing token or revision.
+    pub(crate) uses_revision: bool,
     /// Whether a script asked for the TTL of a key that isn't there.
     pub(crate) has_missed_ttl: bool,
     /// Whether a script was stopped because it had used its budget.
@@ -109,18 +117,6 @@ impl Footprint {
     /// The same footprint, without its writes.
     pub(crate) fn without_writes(self) -> Self {
         Self { written: BTreeMap::new(), replaced: BTreeSet::new(), ..self }
-    }
-
-    /// Adds what a later run did, which touches no name that this one writes.
-    pub(crate) fn extend(&mut self, later: Self) {
-        self.looked.extend(later.looked);
-        self.written.extend(later.written);
-        self.replaced.extend(later.replaced);
-        self.tracked.extend(later.tracked);
-        self.clock_use = self.clock_use.max(later.clock_use);
-        self.does_more_than_extend |= later.does_more_than_extend;
-        self.is_timed |= later.is_timed;
-        self.is_over_budget |= later.is_over_budget;
     }
 
     /// Whether it needs no request.
@@ -320,6 +316,7 @@ impl<'a> KeyDraft<'a> {
             Some(_) => return Ok(None),
         }
         self.footprint.is_timed = true;
+        self.footprint.has_guessed_time |= !self.source.knows_time(name);
         Ok(match self.before(name)? {
             NameState::Free => None,
             NameState::Held(key) => key.remaining_ms,
@@ -327,8 +324,15 @@ impl<'a> KeyDraft<'a> {
         })
     }
 
+    /// The revision of a name's last change before the run; 0 if it has no key.
+    pub(crate) fn revision(&mut self, name: &ResourceName) -> CommandResult<u64> {
+        self.footprint.uses_revision = true;
+        Ok(self.before(name)?.changed())
+    }
+
     /// The fencing token of the key that has this name.
     pub(crate) fn token(&mut self, name: &ResourceName) -> CommandResult<FencingToken> {
+        self.footprint.uses_revision = true;
         match self.before(name)? {
             NameState::Held(key) if !self.footprint.replaced.contains(name) => Ok(key.token),
             NameState::Held(_) | NameState::Free | NameState::Blocked { .. } => Err(CommandFault::refused(

@@ -62,6 +62,10 @@ impl CommandFault {
         Self::Refused("TRYAGAIN kunci: other clients keep changing these keys; try again".into())
     }
 
+    pub(crate) fn overdue() -> Self {
+        Self::Refused("TRYAGAIN kunci: too many commands wait for this key; try again".into())
+    }
+
     /// Converts the node's error to a Redis error; `None` when the request may have taken effect, which no error can say.
     pub(crate) fn of(problem: &Problem) -> Option<Self> {
         let detail = &problem.detail;

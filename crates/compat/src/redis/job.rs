@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// One atomic step. It may run any number of times before one run counts.
+#[derive(Clone)]
 pub(crate) enum KeyJob {
     Command(&'static KeyCommand, Vec<Bytes>),
     Script(Arc<LuaScript>, ScriptInput),
@@ -42,6 +43,11 @@ impl KeyJob {
         }
     }
 
+    /// `KEYS[1]`, which lock libraries use for the lock.
+    pub(crate) fn first_key_of_script(&self) -> Option<&Bytes> {
+        if let Self::Script(_, input) = self { input.keys().first() } else { None }
+    }
+
     /// Whether the client has sent `value` as one of the job's words.
     pub(crate) fn mentions(&self, value: &[u8]) -> bool {
         match self {
@@ -59,7 +65,7 @@ impl KeyJob {
             Self::Failed(fault) => Err(fault.clone()),
             Self::Exec { watched, jobs } => {
                 for (name, changed) in watched {
-                    if draft.before(name)?.changed() != *changed {
+                    if draft.revision(name)? != *changed {
                         return Ok(RedisAnswer::NilList);
                     }
                 }

@@ -39,6 +39,11 @@ impl<'a> NameKnowledge<'a> {
         Self { keys, trust: GuessUse::Writes, facts, guesses, blocked }
     }
 
+    /// Whether any name has been read.
+    pub(crate) fn has_facts(&self) -> bool {
+        !self.facts.is_empty()
+    }
+
     /// Whether all these names were read, at one instant.
     pub(crate) fn is_certain(&self, footprint: &Footprint) -> bool {
         footprint.looked.keys().all(|name| self.facts.contains_key(name))

@@ -40,6 +40,15 @@ pub(crate) const BATCH_MAX: usize = 40;
 /// How often a command runs before its client gets an error that says to retry. It runs again when a client of another node
 /// changed its keys first.
 pub(crate) const ROUNDS_MAX: usize = 256;
+/// How long a command waits behind others for a hot name before it is refused. Lock clients give up after about 3 s, and a command
+/// that is carried out after that takes a lock for nobody.
+pub(crate) const WAITED_MAX: Duration = Duration::from_secs(1);
+/// The further connections whose commands on a hot name one transaction decides.
+pub(crate) const HOT_GROUP_CONNECTIONS_MAX: usize = 256;
+/// No further command joins such a transaction once its commands have run for this long.
+pub(crate) const HOT_GROUP_TIME_MAX: Duration = Duration::from_millis(50);
+/// The holds of one read lock of Redisson. Its release reads a key for each of them, and uses a few further names.
+pub(crate) const READ_HOLDS_MAX: i64 = 2_040;
 /// The size of the answer to one command, script or `MULTI` block.
 pub(crate) const ANSWER_BYTES_MAX: usize = 1 << 20;
 /// The sets or sorted sets that one command combines.

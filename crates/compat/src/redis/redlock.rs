@@ -80,6 +80,7 @@ impl RedlockServer<'_> {
                         .on(value.clone());
                     // A slow node may get the first request after the others have extended the lock.
                     footprint.is_timed |= is_named;
+                    footprint.has_guessed_time |= is_named;
                     if is_named && key.remaining_ms.is_none_or(|left| is_shorter(*life, left)) {
                         *life = KeyLife::Kept;
                     }

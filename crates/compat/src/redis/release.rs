@@ -2,11 +2,30 @@
 //! Redisson's latch.
 
 use crate::redis::draft::Footprint;
-use crate::redis::helper::{HelperName, is_latch};
+use crate::redis::fault::{CommandFault, CommandResult};
+use crate::redis::helper::{HelperName, READ_HOLD, is_latch};
+use crate::redis::limits::READ_HOLDS_MAX;
 use crate::redis::names::channel_of;
-use crate::redis::value::RedisType;
+use crate::redis::number::integer;
+use crate::redis::value::{RedisType, StoredParts};
 use kunci_core::key::ValueTag;
 use kunci_types::{KeyValue, ResourceName};
+
+/// Refuses a hold of Redisson's read lock after which a release would use too many names.
+pub(crate) fn check_readers(footprint: &Footprint) -> CommandResult<()> {
+    let puts = || footprint.written.iter().filter_map(|(name, after)| Some((name, &after.as_ref()?.0)));
+    if !footprint.does_more_than_extend || !puts().any(|(name, _)| name.as_str().contains(READ_HOLD)) {
+        return Ok(());
+    }
+    let hashes = puts().filter(|(_, value)| RedisType::of(value) == RedisType::Hash);
+    let counts = hashes.flat_map(|(_, hash)| StoredParts(hash.as_bytes()).skip(1).step_by(2));
+    if counts.filter_map(|count| integer(count).ok()).fold(0, i64::saturating_add) > READ_HOLDS_MAX {
+        return Err(CommandFault::refused(format_args!(
+            "the read lock is held {READ_HOLDS_MAX} times already, which is the most: try later"
+        )));
+    }
+    Ok(())
+}
 
 /// Tags the puts of one job that closures and limits let through: a short message or list for each lock that it deletes, or else
 /// one message.

@@ -134,7 +134,7 @@ fn without_shebang(text: &[u8]) -> CommandResult<(ScriptAccess, &[u8])> {
 }
 
 /// `KEYS` and `ARGV`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct ScriptInput {
     /// The number of keys, the keys, and the arguments.
     words: Vec<Bytes>,
@@ -153,7 +153,7 @@ impl ScriptInput {
         Ok(Self { words, key_count, access })
     }
 
-    fn keys(&self) -> &[Bytes] {
+    pub(crate) fn keys(&self) -> &[Bytes] {
         &self.words[1..=self.key_count]
     }
 

@@ -5,6 +5,7 @@
 mod clock;
 mod connections;
 mod decisions;
+mod hot;
 mod lifetimes;
 mod moves;
 mod node;

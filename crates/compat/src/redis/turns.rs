@@ -1,18 +1,19 @@
-//! Lets the clients of one node that compete for a key try one at a time, so that they don't all fail against each other.
+//! Lets the clients of one node that wait for an element of the same lists try one at a time, so that they don't all fail against
+//! each other.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, Hash};
 use std::sync::{self, Arc, MutexGuard, PoisonError, Weak};
 use tokio::sync::Mutex;
 
-type ByHash = HashMap<u64, Weak<Mutex<u32>>>;
+type ByHash = HashMap<u64, Weak<Mutex<()>>>;
 
-/// One mutex for each key that somebody tries or waits for. It guards a count of its uses.
+/// One mutex for each key that somebody tries or waits for.
 #[derive(Default)]
 pub(crate) struct Turns(sync::Mutex<ByHash>);
 
 impl Turns {
-    pub(crate) fn of(&self, key: impl Hash) -> Arc<Mutex<u32>> {
+    pub(crate) fn of(&self, key: impl Hash) -> Arc<Mutex<()>> {
         let (mut all, hash) = self.find(key);
         all.get(&hash).and_then(Weak::upgrade).unwrap_or_else(|| {
             if all.len() == all.capacity() {
@@ -22,11 +23,6 @@ impl Turns {
             all.insert(hash, Arc::downgrade(&mutex));
             mutex
         })
-    }
-
-    pub(crate) fn is_wanted(&self, key: impl Hash) -> bool {
-        let (all, hash) = self.find(key);
-        all.get(&hash).is_some_and(|mutex| mutex.strong_count() > 0)
     }
 
     fn find(&self, key: impl Hash) -> (MutexGuard<'_, ByHash>, u64) {
@@ -45,7 +41,7 @@ mod tests {
         let turns = Turns::default();
         let _held = turns.of(0).try_lock_owned().unwrap();
         assert!((1..10_000).all(|key| turns.of(key).try_lock().is_ok()));
-        assert!(turns.is_wanted(0) && turns.of(0).try_lock().is_err() && !turns.is_wanted(9_999));
+        assert!(turns.of(0).try_lock().is_err());
         assert!(turns.find(0).0.len() < 100);
     }
 }

@@ -15,6 +15,7 @@ use kunci_compat::redis::RedisNode;
 use kunci_compat::zookeeper::{ReadRights, ServingNode, ZooKeeperNode};
 use kunci_compat::{
     ClusterFacts, ClusterIds, KeyAnswer, KeyWatch, Keys, ProtocolClient, ProtocolNode, ProtocolResult,
+    Standing,
 };
 use kunci_core::access::AccessNeed;
 use kunci_core::key::tree::{CallResult, ChildListing, LEVEL_OF_TREE, TreeAction, TreeReply, TreeRequest};
@@ -146,6 +147,12 @@ impl Keys for ClientKeys {
 
     fn allow_late(&self, is_late_allowed: bool) {
         self.is_late_allowed.store(is_late_allowed, Ordering::Relaxed);
+    }
+
+    fn standing(&self) -> Option<Standing<'_>> {
+        let delay = self.input.as_ref()?.delay();
+        let is_usual = !self.is_late_allowed.load(Ordering::Relaxed) && !delay.is_abandoned();
+        is_usual.then(|| Standing { credentials: &self.source.credentials, delay: delay.so_far() })
     }
 
     fn guess(&self, name: &ResourceName) -> Option<KeyView> {

@@ -4,6 +4,7 @@
 
 mod access;
 mod client;
+mod contention;
 mod locks;
 mod oracle;
 mod page;

@@ -2,6 +2,7 @@
 
 use crate::redis_protocol::client::{Client, PROTOCOLS};
 use kunci_harness::Cluster;
+use kunci_harness::node::Node;
 use kunci_harness::redis_server::RedisServer;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -16,7 +17,7 @@ const OF_ANY_KEY: &str = "SET K V|DEL K|UNLINK K K|EXISTS K K|TYPE K|TTL K|PTTL 
     EXPIRE K S NX|EXPIRE K S XX GT|PEXPIRE K M LT|EXPIRE K S NX GT|EXPIREAT K A|PEXPIREAT K 1|PERSIST K|RENAME K K|\
     RENAMENX K K|PING|ECHO V";
 /// The commands of each type. A program uses those of one, or most of its commands would meet a key of another.
-const OF_TYPES: [&str; 5] = [
+pub(super) const OF_TYPES: [&str; 5] = [
     "SET K V NX PX M|set K V ex S nx|SET K V XX|SET K V XX GET KEEPTTL|SET K V NX GET|SET K V NX XX|SET K V PX 0|SET K V EX V|\
      SET K V PX M EX S|SET K V EXAT A|SET K V PXAT 1|SET K|GET K|GET K|SETNX K V|SETEX K S V|PSETEX K M V|PSETEX K 0 V|\
      GETSET K V|GETDEL K|GETEX K PX M|GETEX K PERSIST|MGET K K|MSET K V K V|MSETNX K V K V|STRLEN K|APPEND K x|\
@@ -41,12 +42,12 @@ const OF_THE_CONNECTION: &str = "SELECT N|SELECT 0|BLPOP K K 0.01|EXEC|DISCARD|K
 /// The values for a command's placeholders, in turn.
 type Picks = Vec<usize>;
 
-fn command(among: &[&'static str]) -> impl Strategy<Value = (&'static str, Picks)> + use<> {
+pub(super) fn command(among: &[&'static str]) -> impl Strategy<Value = (&'static str, Picks)> + use<> {
     (select(among.iter().flat_map(|templates| templates.split('|')).collect::<Vec<_>>()), vec(0..3_usize, 12))
 }
 
 /// Fills in the template of the command at index `place`. TTLs differ by at least 100 s, so no answer depends on timing.
-fn words((shape, picks): &(&str, Picks), place: usize) -> Vec<String> {
+pub(super) fn words((shape, picks): &(&str, Picks), place: usize) -> Vec<String> {
     let words = shape.split(' ').zip(picks).map(|(word, pick)| match word {
         "K" => ["a", "b", "c"][*pick].to_owned(),
         "V" => ["x", "1", "-1"][*pick].to_owned(),
@@ -124,6 +125,12 @@ fn answers(client: &mut Client, program: &[Vec<String>], together: usize) -> Vec
     batches.collect()
 }
 
+pub(super) fn allow_keys_without_end(node: &Node) {
+    let change = json!({ "policy": { "keysWithoutEnd": true }, "replaces": 0 });
+    let (status, said) = node.call("PUT", "/policy", Some(&change)).unwrap();
+    assert_eq!(status, 200, "{said}");
+}
+
 /// Runs `check` on clients of kunci and of Redis, for this many random cases.
 fn beside_redis<S: Strategy>(
     cases: u32,
@@ -131,9 +138,7 @@ fn beside_redis<S: Strategy>(
     check: impl Fn(S::Value, &mut [Client; 2]) -> Result<(), TestCaseError>,
 ) {
     let nodes = Cluster::of(1).flags(PROTOCOLS).flags("--redis-flush").start();
-    let change = json!({ "policy": { "keysWithoutEnd": true }, "replaces": 0 });
-    let (status, said) = nodes.node(0).call("PUT", "/policy", Some(&change)).unwrap();
-    assert_eq!(status, 200, "{said}");
+    allow_keys_without_end(nodes.node(0));
     let redis = RedisServer::start(nodes.directory(), &[]);
     let redis_address = redis.url().strip_prefix("redis://").unwrap().parse().unwrap();
     let clients = RefCell::new([nodes.address(0), redis_address].map(Client::to));

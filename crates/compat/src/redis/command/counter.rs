@@ -62,7 +62,7 @@ fn add(draft: &mut KeyDraft<'_>, key: &[u8], by: i64) -> CommandResult {
     match (by >= 0, tag.has(ValueTag::FROM_BACKUP), tag.has(ValueTag::ONLY_GROWS)) {
         // The lost cluster may have counted on. The restore has put how far at most into the key's revision.
         (true, true, false) => {
-            number = sum(number, draft.before(&name)?.changed().cast_signed())?;
+            number = sum(number, draft.revision(&name)?.cast_signed())?;
             tag = ValueTag::FROM_BACKUP.with(ValueTag::ONLY_GROWS);
         }
         (true, ..) => {}

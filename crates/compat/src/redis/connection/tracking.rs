@@ -6,7 +6,7 @@ use super::pushes::{Push, PushSource, watch_changes};
 use super::{RedisConnection, Served};
 use crate::redis::answer::{RedisAnswer, RespVersion};
 use crate::redis::command::is;
-use crate::redis::decide::Decided;
+use crate::redis::decide::{Decided, TrackingUse};
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::limits::{AWAITED_MAX, WATCHES_MAX};
 use crate::redis::names::key_of;
@@ -178,14 +178,15 @@ impl RedisConnection {
         Ok(RedisAnswer::OK)
     }
 
-    /// Whether the keys that the next job reads are to be tracked.
-    pub(super) fn tracks_next(&self) -> bool {
-        self.tracking.as_ref().is_some_and(|tracking| match tracking.mode {
+    pub(super) fn tracking_use(&self) -> TrackingUse {
+        let Some(tracking) = &self.tracking else { return TrackingUse::Off };
+        let tracks_reads = match tracking.mode {
             TrackingMode::Reads => true,
             TrackingMode::OptIn => tracking.has_exception,
             TrackingMode::OptOut => !tracking.has_exception,
             TrackingMode::Broadcast => false,
-        })
+        };
+        if tracks_reads { TrackingUse::TracksReads } else { TrackingUse::SkipsReads }
     }
 
     pub(super) fn end_tracking_exception(&mut self) {

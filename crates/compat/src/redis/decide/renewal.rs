@@ -46,14 +46,14 @@ impl KeyUser {
     /// Extends every key that can be extended. The answer is an error if one can't.
     pub(super) async fn renew_in_parts(
         &self,
-        job: &[KeyJob],
-        context: RunContext<'_>,
+        job: &KeyJob,
+        mut context: RunContext<'_>,
         size: Parts,
     ) -> Result<Decided, OutcomeLost> {
         let (mut done, mut refusal, mut revision) = (BTreeSet::new(), None, None);
         for _ in 0..RUNS_MAX {
             let mut knowledge = NameKnowledge::new(&*self.keys);
-            let (answers, footprint) = self.run(job, &mut knowledge, context).await;
+            let (answer, footprint) = self.run_first(job, &mut knowledge, &mut context).await;
             if !is_renewal(&footprint) {
                 break;
             }
@@ -83,7 +83,7 @@ impl KeyUser {
                 }
             }
             if is_complete {
-                let decided = Decided { answers, footprint, revision, has_met_block: false };
+                let decided = Decided { answers: vec![answer], footprint, revision, has_met_block: false };
                 return Ok(refusal.map_or(decided, |fault| Decided::refused(fault, 1)));
             }
             kunci_process::sleep(RUN_AGAIN_AFTER).await;

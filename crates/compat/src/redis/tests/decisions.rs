@@ -97,7 +97,7 @@ async fn a_refusal_quotes_nothing_that_was_guessed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pipeline_shares_transactions_until_a_name_is_written_again() {
+async fn a_pipeline_shares_transactions_until_a_name_is_both_put_and_deleted() {
     let node = FakeNode::default();
     let mut client = node.connect();
     let answers =

@@ -1,7 +1,9 @@
 //! A fake node whose keys are a map, and a Redis client that talks to it.
 
 use crate::redis::{RedisNode, RedisServer, RedisSettings};
-use crate::{ClusterFacts, KeyAnswer, KeyWatch, Keys, ProtocolClient, ProtocolNode, ProtocolResult};
+use crate::{
+    ClusterFacts, KeyAnswer, KeyWatch, Keys, ProtocolClient, ProtocolNode, ProtocolResult, Standing,
+};
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _};
 use kunci_api::{Code, Problem};
@@ -9,7 +11,7 @@ use kunci_core::key::{
     Compared, KeyEvent, KeyLife, KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView,
     OperationResult, Put, TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome, ViewOf,
 };
-use kunci_types::{NodeId, RaftTerm, ResourceName, Revision};
+use kunci_types::{Credentials, NodeId, RaftTerm, ResourceName, Revision};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
@@ -35,6 +37,8 @@ pub(crate) struct Fixture {
     pub(crate) time_us: u64,
     /// The namespace that has moved to another cell.
     pub(crate) moved: watch::Sender<Option<&'static str>>,
+    /// How long each request takes.
+    pub(crate) latency: Duration,
     asked: Vec<&'static str>,
     revision: u64,
 }
@@ -45,6 +49,7 @@ pub(crate) struct FakeNode {
     id: u64,
     settings: RedisSettings,
     token: Option<String>,
+    credentials: Credentials,
     server: Arc<OnceLock<RedisServer>>,
 }
 
@@ -151,7 +156,8 @@ impl Fixture {
 
 impl ProtocolNode for FakeNode {
     fn keys_for(&self, _: &ProtocolClient, access_token: Option<&str>) -> Arc<dyn Keys> {
-        Arc::new(Self { token: access_token.map(str::to_owned), ..self.clone() })
+        let credentials = Credentials { must_prove: access_token.is_some(), ..Credentials::default() };
+        Arc::new(Self { token: access_token.map(str::to_owned), credentials, ..self.clone() })
     }
 
     fn feature_level(&self) -> u32 {
@@ -173,7 +179,8 @@ impl Keys for FakeNode {
     fn ask(&self, request: KeyRequest) -> BoxFuture<'_, ProtocolResult<KeyAnswer>> {
         Box::pin(async move {
             // Other connections run while a request is on its way.
-            kunci_process::sleep(Duration::from_micros(1)).await;
+            let latency = self.fixture().latency;
+            kunci_process::sleep(latency + Duration::from_micros(1)).await;
             self.admit()?;
             let mut fixture = self.fixture();
             let reply = match request {
@@ -187,6 +194,10 @@ impl Keys for FakeNode {
             };
             Ok(KeyAnswer { reply, revision: Revision::new(fixture.revision).unwrap() })
         })
+    }
+
+    fn standing(&self) -> Option<Standing<'_>> {
+        Some(Standing { credentials: &self.credentials, delay: Duration::ZERO })
     }
 
     fn guess(&self, name: &ResourceName) -> Option<KeyView> {

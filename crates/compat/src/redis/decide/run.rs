@@ -1,0 +1,128 @@
+//! Runs jobs on what is known of their names. Nothing here sends a request.
+
+use super::group::{Group, GroupRules, Run, contested_name};
+use super::{KeyUser, WaitingJobs};
+use crate::redis::draft::{NameSource, RunContext};
+use crate::redis::job::KeyJob;
+use crate::redis::knowledge::NameKnowledge;
+use crate::redis::limits::{FULL_BUDGET, HOT_GROUP_TIME_MAX, QUICK_BUDGET, ScriptBudget};
+use crate::redis::redlock::RedlockServer;
+use crate::redis::release::{check_readers, tag_extension, tag_wake_ups};
+use kunci_process::{fair, now, since};
+use kunci_types::ResourceName;
+use std::time::Duration;
+
+/// The jobs that may follow a connection's first.
+pub(super) struct LaterJobs<'a> {
+    /// The rest of its pipeline.
+    pub(super) own: &'a [KeyJob],
+    /// The name whose turn it has.
+    pub(super) hot: Option<&'a ResourceName>,
+    pub(super) waiting: Vec<&'a WaitingJobs>,
+    pub(super) may_overlap: bool,
+}
+
+impl KeyUser {
+    /// Runs the first job of a group, on new guesses.
+    pub(super) async fn run_first(
+        &self,
+        job: &KeyJob,
+        knowledge: &mut NameKnowledge<'_>,
+        context: &mut RunContext<'_>,
+    ) -> Run {
+        knowledge.forget_guesses();
+        self.run_to_end(job, knowledge, context).await
+    }
+
+    /// Adds as many jobs to a group as one transaction can decide. No connection overtakes another. Returns the budget
+    /// that they have needed.
+    pub(super) async fn run_later(
+        &self,
+        group: &mut Group,
+        jobs: LaterJobs<'_>,
+        knowledge: &mut NameKnowledge<'_>,
+        mut context: RunContext<'_>,
+    ) -> ScriptBudget {
+        let (began, is_hot) = (now(), jobs.hot.is_some());
+        let rules = GroupRules {
+            may_overlap: jobs.may_overlap && context.has_tags,
+            may_be_large: is_hot && context.has_tags,
+        };
+        let waiting = jobs.waiting.iter().map(|waiting| (&waiting.user, &waiting.jobs[..]));
+        for (connection, (user, pipeline)) in [(self, jobs.own)].into_iter().chain(waiting).enumerate() {
+            context.database = user.database;
+            for job in pipeline {
+                // A run on a guessed time only shows which names have to be read.
+                let may_be_long = is_hot && !group.footprint.has_guessed_time;
+                if since(began) > if may_be_long { HOT_GROUP_TIME_MAX } else { QUICK_BUDGET.time } {
+                    return context.budget;
+                }
+                // Each job makes its own random choices.
+                context.arrived += Duration::from_micros(1);
+                let run = if is_hot {
+                    self.run_to_end(job, &mut group.over(knowledge), &mut context).await
+                } else {
+                    self.run(job, &mut group.over(knowledge), context).await
+                };
+                let is_first = connection == group.answers.len();
+                // A hot name and other names must not wait for each other.
+                let belongs = match jobs.hot {
+                    Some(hot) => is_first || run.1.looked.contains_key(hot),
+                    None => contested_name(&run.1).is_none_or(|name| self.server.hot.queue(name).is_none()),
+                };
+                match (belongs && group.add(connection, run, rules), is_first) {
+                    (true, _) => {}
+                    (false, true) => return context.budget,
+                    (false, false) => break,
+                }
+            }
+        }
+        context.budget
+    }
+
+    /// Runs one job, and raises the budget of `context` if it needs more.
+    async fn run_to_end(
+        &self,
+        job: &KeyJob,
+        source: &mut (impl NameSource + Send),
+        context: &mut RunContext<'_>,
+    ) -> Run {
+        let run = self.run(job, source, *context).await;
+        if !run.1.is_over_budget || context.budget == FULL_BUDGET {
+            return run;
+        }
+        context.budget = FULL_BUDGET;
+        self.run(job, source, *context).await
+    }
+
+    /// Runs one job. With the full budget it waits for its caller's turn, and gets a thread to itself.
+    pub(super) async fn run(
+        &self,
+        job: &KeyJob,
+        source: &mut (impl NameSource + Send),
+        context: RunContext<'_>,
+    ) -> Run {
+        if context.budget == QUICK_BUDGET {
+            fair::yield_if_due().await;
+            return self.run_here(job, source, context);
+        }
+        let turn = fair::turn(fair::LargeRequest::Write).await;
+        turn.run(|| self.run_here(job, source, context)).await
+    }
+
+    fn run_here(&self, job: &KeyJob, source: &mut dyn NameSource, context: RunContext<'_>) -> Run {
+        let (keys, patterns) = (&*self.keys, &self.server.settings.redlock_keys.0[..]);
+        let (answer, mut footprint) = match self.server.own_tag(keys) {
+            Some(node) => RedlockServer { keys, node, patterns }.run(job, source, context),
+            None => job.run(source, context, &[]),
+        };
+        if let Err(fault) = check_readers(&footprint) {
+            return (fault.into(), footprint.without_writes());
+        }
+        if self.server.has_time_of_day() {
+            tag_wake_ups(&mut footprint);
+            tag_extension(&mut footprint);
+        }
+        (answer, footprint)
+    }
+}
