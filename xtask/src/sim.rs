@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 const IN_CI: [&[&str]; 3] = [
     &["--meta", "0..2"],
     &["--seeds", "0..100", "--check-coverage"],
-    &["--cells", "--seeds", "0..5", "--check-coverage"],
+    &["--cells", "--seeds", "5..10", "--check-coverage"],
 ];
 
 /// Runs the simulator with `arguments`; with none, as CI does.
