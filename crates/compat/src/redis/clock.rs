@@ -88,6 +88,11 @@ impl RedisServer {
     }
 }
 
+/// Makes every further reading later than `time`.
+pub(crate) async fn advance_time(keys: &dyn Keys, time: Duration) -> ProtocolResult<()> {
+    ask(keys, time).await.map(drop)
+}
+
 async fn ask(keys: &dyn Keys, wall: Duration) -> ProtocolResult<DayReading> {
     #[cfg(kunci_inject)]
     let wall = if kunci_core::injected::is(kunci_core::injected::Bug::TimeOfDayForgotten) {

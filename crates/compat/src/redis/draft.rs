@@ -15,6 +15,7 @@ use crate::redis::limits::{
 };
 use crate::redis::names::RedisDatabase;
 use crate::redis::number::integer;
+use crate::redis::value::PairSearch;
 use bytes::Bytes;
 use kunci_core::key::{KeyLife, KeyOperation, KeySelection, KeyView, Put, ValueTag, ViewOf};
 use kunci_types::{FencingToken, KeyValue, ResourceName, Ttl, ValueForm};
@@ -168,6 +169,7 @@ pub(crate) struct KeyDraft<'a> {
     pub(crate) passes: usize,
     /// The sorted set whose scores a script is changing one by one. It is stored before the next other command.
     pub(crate) rescored: Option<(ResourceName, BTreeMap<Bytes, f64>)>,
+    pub(crate) search: PairSearch,
     /// The shortened names that no known library has derived from a lock's.
     long_names: RefCell<BTreeSet<ResourceName>>,
     clock_use: Cell<ClockUse>,
@@ -193,6 +195,7 @@ impl<'a> KeyDraft<'a> {
             work_bytes: 0,
             passes: 1,
             rescored: None,
+            search: PairSearch::default(),
             long_names: RefCell::default(),
             clock_use: Cell::default(),
         }

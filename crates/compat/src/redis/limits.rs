@@ -46,7 +46,7 @@ pub(crate) const WAITED_MAX: Duration = Duration::from_secs(1);
 /// The further connections whose commands on a hot name one transaction decides.
 pub(crate) const HOT_GROUP_CONNECTIONS_MAX: usize = 256;
 /// No further command joins such a transaction once its commands have run for this long.
-pub(crate) const HOT_GROUP_TIME_MAX: Duration = Duration::from_millis(50);
+pub(crate) const HOT_GROUP_TIME_MAX: Duration = Duration::from_millis(100);
 /// The holds of one read lock of Redisson. Its release reads a key for each of them, and uses a few further names.
 pub(crate) const READ_HOLDS_MAX: i64 = 2_040;
 /// The size of the answer to one command, script or `MULTI` block.

@@ -82,14 +82,27 @@ impl<'a> Iterator for StoredParts<'a> {
     }
 }
 
-/// The value of a hash's field, or the score of a member.
-pub(crate) fn paired_with<'a>(value: &'a KeyValue, wanted: &[u8]) -> Option<&'a [u8]> {
-    let mut parts = StoredParts(value.as_bytes());
-    loop {
-        let (name, paired) = (parts.next()?, parts.next()?);
-        if name == wanted {
-            return Some(paired);
+/// Finds the fields of hashes and the members of sorted sets. A search begins where the last one in the same value has ended, so
+/// a script that asks for all fields in their order takes linear time.
+#[derive(Default)]
+pub(crate) struct PairSearch(Option<(KeyValue, usize)>);
+
+impl PairSearch {
+    /// The value of a field, or the score of a member.
+    pub(crate) fn find<'a>(&mut self, value: &'a KeyValue, wanted: &[u8]) -> Option<&'a [u8]> {
+        let bytes = value.as_bytes();
+        let last = self.0.as_ref().filter(|(searched, _)| std::ptr::eq(searched.as_bytes(), bytes));
+        let start = last.map_or(0, |(_, ended)| *ended);
+        for range in [start..bytes.len(), 0..start] {
+            let mut parts = StoredParts(&bytes[range.clone()]);
+            while let (Some(name), Some(paired)) = (parts.next(), parts.next()) {
+                if name == wanted {
+                    self.0 = Some((value.clone(), range.end - parts.0.len()));
+                    return Some(paired);
+                }
+            }
         }
+        None
     }
 }
 

@@ -8,7 +8,7 @@ use crate::redis::answer::RedisAnswer;
 use crate::redis::draft::{KeyDraft, Occupant};
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::number::{float, integer};
-use crate::redis::value::{RedisType, paired_with};
+use crate::redis::value::RedisType;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 
@@ -92,7 +92,7 @@ pub(super) fn get(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
     {
         return Ok(RedisAnswer::text(holder.as_bytes()));
     }
-    Ok(RedisAnswer::text_or_nil(hash.as_ref().and_then(|hash| paired_with(hash, &words[1]))))
+    Ok(RedisAnswer::text_or_nil(hash.as_ref().and_then(|hash| draft.search.find(hash, &words[1]))))
 }
 
 pub(super) fn get_many(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {

@@ -11,7 +11,7 @@ use crate::redis::answer::RedisAnswer;
 use crate::redis::draft::KeyDraft;
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::number::{count, float};
-use crate::redis::value::{RedisType, StoredParts, paired_with};
+use crate::redis::value::{RedisType, StoredParts};
 use bytes::Bytes;
 use kunci_types::ResourceName;
 use std::collections::BTreeSet;
@@ -172,7 +172,7 @@ pub(super) fn length(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult
 
 pub(super) fn score(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
     let (_, set) = Collection::stored(draft, &words[0], RedisType::SortedSet)?;
-    let score = set.as_ref().and_then(|set| paired_with(set, &words[1]));
+    let score = set.as_ref().and_then(|set| draft.search.find(set, &words[1]));
     Ok(score.map_or(RedisAnswer::Nil, |score| RedisAnswer::Double(score_of(score))))
 }
 

@@ -20,6 +20,7 @@ use kunci_core::key::{
     ViewOf,
 };
 use kunci_types::{KeyValue, ResourceName, Revision};
+use std::time::Duration;
 
 /// The answer of one job, and what it read and wrote.
 pub(super) type Run = (RedisAnswer, Footprint);
@@ -31,6 +32,8 @@ pub(super) struct GroupRules {
     pub(super) may_overlap: bool,
     /// Whether the transaction may be a large one.
     pub(super) may_be_large: bool,
+    /// Whether each job's time of day is later than that of those before it.
+    pub(super) has_own_times: bool,
 }
 
 pub(super) struct Group {
@@ -42,6 +45,8 @@ pub(super) struct Group {
     pub(super) of_others: Vec<Footprint>,
     /// The connection that creates keys, as an index of `answers`.
     pub(super) creator: Option<usize>,
+    /// The last job's time of day, if that is later than the cluster's. The cluster must reach it before the group counts.
+    pub(super) time_ahead: Option<Duration>,
     answer_bytes: usize,
 }
 
@@ -49,7 +54,14 @@ impl Group {
     pub(super) fn new((answer, footprint): Run) -> Self {
         let creator = created(&footprint).next().map(|_| 0);
         let answer_bytes = answer.size();
-        Self { footprint, answers: vec![vec![answer]], of_others: Vec::new(), creator, answer_bytes }
+        Self {
+            footprint,
+            answers: vec![vec![answer]],
+            of_others: Vec::new(),
+            creator,
+            time_ahead: None,
+            answer_bytes,
+        }
     }
 
     pub(super) fn job_count(&self) -> usize {
@@ -69,16 +81,21 @@ impl Group {
         let has_one_creator = !creates
             || self.creator.is_none_or(|creator| creator == connection)
             || created(&self.footprint).all(|name| job.replaced.contains(name));
+        let newly_looked: Vec<_> =
+            job.looked.iter().filter(|(name, _)| !self.footprint.looked.contains_key(*name)).collect();
         // A job that needs no request doesn't share the error of one.
         let fits = job.is_empty() == self.footprint.is_empty()
             && !job.is_over_budget
             && has_one_creator
             && self.answer_bytes + answer.size() <= UNSENT_BYTES_MAX
-            && self.has_room_for(&job, rules)
+            && self.has_room_for(&job, newly_looked.len(), rules)
             && self.may_precede(&job, rules);
         if !fits {
             return false;
         }
+        self.footprint
+            .looked
+            .extend(newly_looked.into_iter().map(|(name, changed)| (name.clone(), *changed)));
         self.merge(&job);
         self.answer_bytes += answer.size();
         self.creator = creates.then_some(connection).or(self.creator);
@@ -90,10 +107,9 @@ impl Group {
         true
     }
 
-    fn has_room_for(&self, job: &Footprint, rules: GroupRules) -> bool {
+    fn has_room_for(&self, job: &Footprint, newly_looked: usize, rules: GroupRules) -> bool {
         let all = &self.footprint;
-        let looked =
-            all.looked.len() + job.looked.keys().filter(|name| !all.looked.contains_key(*name)).count();
+        let looked = all.looked.len() + newly_looked;
         let (writes, bytes) = (all.write_count() + job.write_count(), all.value_bytes() + job.value_bytes());
         if rules.may_be_large {
             looked + writes <= TRANSACTION_SIZE_MAX && bytes <= TRANSACTION_BYTES_MAX / 2
@@ -108,7 +124,8 @@ impl Group {
             return true;
         }
         // `TIME` must be later than it was for a script whose writes it sees.
-        let repeats_time = job.clock_use == ClockUse::Reads && all.clock_use == ClockUse::Reads;
+        let repeats_time =
+            !rules.has_own_times && job.clock_use == ClockUse::Reads && all.clock_use == ClockUse::Reads;
         // Only the leader knows when a key ends whose put has no TTL.
         let lacks_ttl = |(name, after): (_, &Option<_>)| {
             job.looked.contains_key(name) && !matches!(after, None | Some((_, KeyLife::For(_))))
@@ -127,13 +144,9 @@ impl Group {
         rules.may_overlap && !is_unknown && !repeats_time && job.written.iter().all(can_be_merged)
     }
 
+    /// Adds all that a job has done, except for the names that it has looked at.
     fn merge(&mut self, job: &Footprint) {
         let all = &mut self.footprint;
-        for (name, changed) in &job.looked {
-            if !all.looked.contains_key(name) {
-                all.looked.insert(name.clone(), *changed);
-            }
-        }
         for (name, later) in &job.written {
             let mut later = later.clone();
             if let (Some(Some((earlier, earlier_life))), Some((value, life))) =

@@ -7,7 +7,7 @@ use super::sharing::{SharedTurn, may_be_refused};
 use super::{Decided, KeyUser, OutcomeLost, WaitingJobs};
 use crate::ProtocolResult;
 use crate::redis::answer::RedisAnswer;
-use crate::redis::clock::{ClockUse, DayReading};
+use crate::redis::clock::{ClockUse, DayReading, advance_time};
 use crate::redis::draft::{Footprint, RunContext, too_many_names};
 use crate::redis::fault::{CommandFault, is_passing};
 use crate::redis::hot::{NameQueue, Patience, WaitEnd};
@@ -263,6 +263,9 @@ impl<'a> Rounds<'a> {
                 Box::pin(self.user.server.time_of_day(&*self.user.keys, footprint.clock_use)).await?;
             (self.time, self.context.time_of_day) = (Some(reading), reading.time);
             return Ok(false);
+        }
+        if let Some(time) = group.time_ahead.filter(|_| has_time) {
+            Box::pin(advance_time(&*self.user.keys, time)).await?;
         }
         let may_count = self.knowledge.trust == GuessUse::Writes
             && has_time

@@ -2,6 +2,7 @@
 
 use super::group::{Group, GroupRules, Run, contested_name};
 use super::{KeyUser, WaitingJobs};
+use crate::redis::clock::ClockUse;
 use crate::redis::draft::{NameSource, RunContext};
 use crate::redis::job::KeyJob;
 use crate::redis::knowledge::NameKnowledge;
@@ -47,6 +48,7 @@ impl KeyUser {
         let rules = GroupRules {
             may_overlap: jobs.may_overlap && context.has_tags,
             may_be_large: is_hot && context.has_tags,
+            has_own_times: is_hot && self.server.has_time_of_day(),
         };
         let waiting = jobs.waiting.iter().map(|waiting| (&waiting.user, &waiting.jobs[..]));
         for (connection, (user, pipeline)) in [(self, jobs.own)].into_iter().chain(waiting).enumerate() {
@@ -59,6 +61,10 @@ impl KeyUser {
                 }
                 // Each job makes its own random choices.
                 context.arrived += Duration::from_micros(1);
+                if rules.has_own_times && group.footprint.clock_use == ClockUse::Reads {
+                    context.time_of_day += Duration::from_micros(1);
+                    group.time_ahead = Some(context.time_of_day);
+                }
                 let run = if is_hot {
                     self.run_to_end(job, &mut group.over(knowledge), &mut context).await
                 } else {

@@ -106,16 +106,17 @@ impl SharedTurn {
 /// Whether an overdue job may be refused. One that may release or extend a lock must be served: its client might not repeat it,
 /// and it ends the waits of others.
 pub(super) fn may_be_refused(job: &Footprint, source: &mut dyn NameSource) -> bool {
-    let writes_more = job.is_over_budget || (job.does_more_than_extend && !job.written.is_empty());
-    let may_release = job.written.iter().any(|(name, after)| {
+    let may_release_or_extend = job.written.iter().any(|(name, after)| {
         let Some((after, _)) = after else { return true };
-        let has_shrunk = |before| match before {
-            NameState::Held(key) => after.as_bytes().len() < key.value.as_bytes().len(),
-            NameState::Free | NameState::Blocked { .. } => false,
+        let is_kept_or_shrunk = |before: &[u8]| {
+            let is_collection = RedisType::of(after) != RedisType::String;
+            after.as_bytes() == before || (is_collection && after.as_bytes().len() < before.len())
         };
         channel_of(name).is_some()
             || HelperName::of(name).is_some()
-            || (RedisType::of(after) != RedisType::String && has_shrunk(source.state(name)))
+            || matches!(source.state(name), NameState::Held(key) if is_kept_or_shrunk(key.value.as_bytes()))
     });
-    writes_more && job.released.is_empty() && !may_release
+    // A run that was stopped has lost its writes.
+    let may_write = !job.written.is_empty() || (job.is_over_budget && job.does_more_than_extend);
+    may_write && job.released.is_empty() && !may_release_or_extend
 }

@@ -256,3 +256,47 @@ async fn without_a_leader_the_waiters_do_not_wait_one_after_another() {
     assert!(answers.iter().all(|answer| answer.starts_with("-LOADING")), "{answers:?}");
     assert!(since(began) < Duration::from_secs(8), "{:?}", since(began));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_script_finds_the_fields_of_a_hash_in_any_order() {
+    let mut client = FakeNode::default().connect();
+    client.ask("HSET k a b b c c a; HSET other c 1 a 2").await;
+    let script = "local found = {} for i = 1, #ARGV do found[i] = redis.call('hget', KEYS[i], ARGV[i]) or '-' end \
+                  return table.concat(found)";
+
+    assert_eq!(client.eval(script, "7 k k k k k other k b c a a x c b").await, "cabb-1c");
+}
+
+/// A semaphore that ranks its holders by their times would admit too many if two were equal.
+#[tokio::test(start_paused = true)]
+async fn each_script_of_a_shared_commit_reads_a_later_time_than_those_before_it() {
+    let (node, mut clients) = hot("0", 50).await;
+    // The wall clock is far behind, so the cluster's time advances by a microsecond with each reading.
+    node.fixture().time_us = 4_000_000_000_000_000;
+    let script = "return {redis.call('incr', KEYS[1]), tonumber(redis.call('time')[2])}";
+    let mut times = BTreeMap::new();
+
+    for _ in 0..2 {
+        for answer in join_all(clients.iter_mut().map(|client| client.eval(script, "1 k"))).await {
+            let numbers: Vec<u32> =
+                answer.split(" :").skip(1).map(|number| number.parse().unwrap()).collect();
+            times.insert(numbers[0], numbers[1]);
+        }
+    }
+
+    assert!(times.len() == 100 && times.values().is_sorted_by(|earlier, later| earlier < later), "{times:?}");
+    assert!(node.asked().matches("write").count() <= 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn overload_refuses_no_command_that_only_changes_a_ttl() {
+    let (node, mut clients) = hot("0", 120).await;
+    node.fixture().latency = Duration::from_millis(50);
+    let mut commands = vec!["EVAL redis.call('set',redis.call('incr',KEYS[1]),1) 1 k"; 118];
+    commands.extend(["EXPIRE k 90", "EVAL return(redis.call('expire',KEYS[1],80)) 1 k"]);
+
+    let answers = at_once(&mut clients, &commands).await;
+
+    assert!(answers[117].starts_with("-TRYAGAIN"), "{answers:?}");
+    assert_eq!(answers[118..], [":1", ":1"]);
+}
