@@ -100,7 +100,8 @@ def cell(rounds: list[Phase]) -> str:
 
 
 def line_of(row: Row, options: argparse.Namespace) -> str:
-    warm_up = [(min(options.callers), options.warm_up)]
+    # ZooKeeper's three nodes compile their code while they run, and need about a minute to reach their speed.
+    warm_up = [(min(options.callers), options.warm_up * (6 if "curator" in row.kind else 1))]
     measured = [(callers, options.seconds) for callers in options.callers for _ in range(options.rounds)]
     results = list(run_phases(row, warm_up + measured))[len(warm_up) :]
     starts = range(0, len(measured), options.rounds)
@@ -110,9 +111,9 @@ def line_of(row: Row, options: argparse.Namespace) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="run.sh hot", description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--callers", type=int, nargs="+", default=[10, 100, 1000], metavar="N", help="the columns")
-    parser.add_argument("--seconds", type=float, default=2, help="the length of a round")
+    parser.add_argument("--seconds", type=float, default=1, help="the length of a round")
     parser.add_argument("--rounds", type=int, default=3, help="rounds for each figure")
-    parser.add_argument("--warm-up", type=float, default=15, help="seconds of load before the first round")
+    parser.add_argument("--warm-up", type=float, default=10, help="seconds of load before the first round; six times that for Curator")
     parser.add_argument("--only", nargs="+", default=[""], metavar="TEXT", help="only rows with one of these texts, such as curator")
     options = parser.parse_args()
     if min(options.seconds, options.rounds, options.warm_up, *options.callers) <= 0:

@@ -147,6 +147,9 @@ def rust(release: Release) -> None:
     for tests in ("crates/client/tests", "crates/fence/tests"):
         shutil.copytree(release.tree / tests, tree / tests, dirs_exist_ok=True, copy_function=shutil.copy)
     copy_todays(tree, "crates/client/tests/doc")
+    # The harness is private, and no longer has this macro.
+    macro = "macro_rules! assert_latency { ($took:expr, $bound:expr, $what:expr $(,)?) => { assert!($took < $bound, $what) }; }"
+    replace(tree / "crates/fence/tests/proxy.rs", "use kunci_harness::assert_latency;", macro)
     cargo_test(release, "rust", tree, "integration", ["client", "fence"])
 
 
