@@ -64,7 +64,7 @@ struct QueueState<W, R> {
     hot_until: Instant,
     /// Whether somebody has the turn. Otherwise nobody waits.
     is_busy: bool,
-    waiters: VecDeque<Waiter<W, R>>,
+    waiters: VecDeque<HotWaiter<W, R>>,
     arrivals: u64,
     turns: u32,
     /// The clock by which waits are measured: the sum of the times of the requests so far.
@@ -74,7 +74,7 @@ struct QueueState<W, R> {
 }
 
 /// A connection that waits. If it is dropped unanswered, it learns that its work may have had an effect.
-pub(crate) struct Waiter<W, R> {
+pub(crate) struct HotWaiter<W, R> {
     pub(crate) work: W,
     number: u64,
     /// When it is overdue, by the queue's clock; `None` if it must be served however long that takes.
@@ -100,7 +100,7 @@ pub(crate) enum WaitEnd<W, R> {
 
 /// Whether a waiter may become overdue.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Patience {
+pub(crate) enum WaitKind {
     Limited,
     /// It has been overdue already, so it also goes to the front.
     Unlimited,
@@ -125,20 +125,20 @@ impl<W, R> NameQueue<W, R> {
     }
 
     /// Waits for the turn, or for another end of the wait.
-    pub(crate) async fn wait(self: &Arc<Self>, work: W, patience: Patience) -> WaitEnd<W, R> {
+    pub(crate) async fn wait(self: &Arc<Self>, work: W, kind: WaitKind) -> WaitEnd<W, R> {
         let (reply, mut end) = oneshot::channel();
         let number = {
             let mut state = self.state();
-            let due = (patience == Patience::Limited).then(|| state.worked + WAITED_MAX);
+            let due = (kind == WaitKind::Limited).then(|| state.worked + WAITED_MAX);
             if !std::mem::replace(&mut state.is_busy, true) {
                 state.moved_at = now();
                 return WaitEnd::FreeTurn(Turn { queue: Arc::clone(self), due });
             }
             state.arrivals += 1;
-            let waiter = Waiter { work, number: state.arrivals, due, reply };
-            match patience {
-                Patience::Limited => state.waiters.push_back(waiter),
-                Patience::Unlimited => state.waiters.push_front(waiter),
+            let waiter = HotWaiter { work, number: state.arrivals, due, reply };
+            match kind {
+                WaitKind::Limited => state.waiters.push_back(waiter),
+                WaitKind::Unlimited => state.waiters.push_front(waiter),
             }
             state.arrivals
         };
@@ -172,7 +172,7 @@ impl<W, R> NameQueue<W, R> {
     }
 }
 
-impl<W, R> Waiter<W, R> {
+impl<W, R> HotWaiter<W, R> {
     pub(crate) fn finish(self, result: R) {
         drop(self.reply.send(WaitEnd::Done(result)));
     }
@@ -212,7 +212,7 @@ impl<W, R> Turn<W, R> {
         &self,
         (arrivals, count_max): (u64, usize),
         is_wanted: impl Fn(&W) -> bool,
-    ) -> Vec<Waiter<W, R>> {
+    ) -> Vec<HotWaiter<W, R>> {
         let (mut state, mut taken, mut passed) = (self.queue.state(), Vec::new(), Vec::new());
         while taken.len() < count_max
             && let Some(waiter) = state.waiters.pop_front()
@@ -228,7 +228,7 @@ impl<W, R> Turn<W, R> {
     }
 
     /// Returns waiters whose work has had no effect to the front of the queue.
-    pub(crate) fn put_back(&self, waiters: Vec<Waiter<W, R>>) {
+    pub(crate) fn put_back(&self, waiters: Vec<HotWaiter<W, R>>) {
         let mut state = self.queue.state();
         waiters.into_iter().rev().for_each(|waiter| state.waiters.push_front(waiter));
     }
@@ -239,7 +239,7 @@ impl<W, R> Turn<W, R> {
         let took = since(std::mem::replace(&mut state.moved_at, now()));
         state.worked += took.min(REQUEST_COUNTS_MAX);
         let worked = state.worked;
-        let is_overdue = |waiter: &Waiter<W, R>| waiter.due.is_some_and(|due| due <= worked);
+        let is_overdue = |waiter: &HotWaiter<W, R>| waiter.due.is_some_and(|due| due <= worked);
         if state.waiters.iter().any(is_overdue) {
             for waiter in std::mem::take(&mut state.waiters) {
                 if is_overdue(&waiter) {
@@ -260,7 +260,7 @@ impl<W, R> Drop for Turn<W, R> {
         (state.is_busy, state.turns) = (next.is_some(), state.turns.wrapping_add(1));
         // A turn that can't be sent is dropped, which takes the lock again.
         drop(state);
-        if let Some(Waiter { reply, due, .. }) = next {
+        if let Some(HotWaiter { reply, due, .. }) = next {
             drop(reply.send(WaitEnd::PassedTurn(Self { queue: Arc::clone(&self.queue), due })));
         }
     }

@@ -10,7 +10,7 @@ use crate::redis::answer::RedisAnswer;
 use crate::redis::clock::{ClockUse, DayReading, advance_time};
 use crate::redis::draft::{Footprint, RunContext, too_many_names};
 use crate::redis::fault::{CommandFault, is_passing};
-use crate::redis::hot::{NameQueue, Patience, WaitEnd};
+use crate::redis::hot::{NameQueue, WaitEnd, WaitKind};
 use crate::redis::job::KeyJob;
 use crate::redis::knowledge::{GuessUse, NameKnowledge};
 use crate::redis::limits::{NAMES_MAX, QUICK_BUDGET, ROUNDS_MAX};
@@ -145,8 +145,8 @@ impl<'a> Rounds<'a> {
         (self.has_waited, self.has_lost, self.time) = (true, false, None);
         loop {
             let work = self.user.waiting_with(if self.may_share { self.jobs } else { &[] });
-            let patience = if self.must_be_served { Patience::Unlimited } else { Patience::Limited };
-            let end = queue.wait(work, patience).await;
+            let kind = if self.must_be_served { WaitKind::Unlimited } else { WaitKind::Limited };
+            let end = queue.wait(work, kind).await;
             if !matches!(end, WaitEnd::FreeTurn(_)) {
                 self.knowledge.forget_facts();
             }

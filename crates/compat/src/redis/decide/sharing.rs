@@ -4,7 +4,7 @@ use super::group::Group;
 use super::{Decided, KeyUser, WaitingJobs};
 use crate::redis::draft::{Footprint, NameSource, NameState};
 use crate::redis::helper::HelperName;
-use crate::redis::hot::{Turn, Waiter};
+use crate::redis::hot::{HotWaiter, Turn};
 use crate::redis::limits::HOT_GROUP_CONNECTIONS_MAX;
 use crate::redis::names::channel_of;
 use crate::redis::value::RedisType;
@@ -15,7 +15,7 @@ const GUESSING_RUNS_MAX: usize = 2;
 
 /// The turn for a hot name, and the waiters whose jobs are being tried. If it is dropped, they learn that the outcome is unknown.
 pub(super) struct SharedTurn {
-    waiters: Vec<Waiter<WaitingJobs, Box<Decided>>>,
+    waiters: Vec<HotWaiter<WaitingJobs, Box<Decided>>>,
     turn: Turn<WaitingJobs, Box<Decided>>,
     /// The waiters up to this number had arrived before the known states were read. For a later one those would be stale.
     arrivals: u64,
