@@ -148,7 +148,10 @@ def rust(release: Release) -> None:
         shutil.copytree(release.tree / tests, tree / tests, dirs_exist_ok=True, copy_function=shutil.copy)
     copy_todays(tree, "crates/client/tests/doc")
     # The harness is private, and no longer has this macro.
-    macro = "macro_rules! assert_latency { ($took:expr, $bound:expr, $what:expr $(,)?) => { assert!($took < $bound, $what) }; }"
+    macro = """macro_rules! assert_latency {
+        ($holds:expr, $message:literal, $value:expr) => { assert!($holds, $message, $value) };
+        ($took:expr, $bound:expr, $what:literal) => { assert!($took < $bound, $what) };
+    }"""
     replace(tree / "crates/fence/tests/proxy.rs", "use kunci_harness::assert_latency;", macro)
     cargo_test(release, "rust", tree, "integration", ["client", "fence"])
 
