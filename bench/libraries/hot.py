@@ -15,10 +15,8 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/bed/python"))
 
 from servers import Failed
 from sessions import processor_seconds
-from systems import BUILT, ETCD, KUNCI, REDIS_SYNCING, ZOOKEEPER, System
+from systems import BUILT, DRIVERS, ETCD, KUNCI, REDIS_SYNCING, ZOOKEEPER, System
 
-JAVA = ("java", "-cp", f"{BUILT}/java/classes:{BUILT}/java/jars/*", "Driver")
-GO = (str(BUILT / "go/driver"),)
 # The callers of a phase finish their last cycle. A driver that needs this much longer in total has stalled.
 SPARE_SECONDS = 60
 ALL_PROTOCOLS = replace(KUNCI, options=(*KUNCI.options, "--protocols=http,native,redis,etcd,zookeeper"))
@@ -73,7 +71,7 @@ def run_phases(row: Row, phases: list[tuple[int, float]]) -> Iterator[Phase]:
     arguments = [f"{callers}:{round(seconds * 1000)}" for callers, seconds in phases]
     with row.server.running() as servers:
         endpoints = servers.endpoints if "kunci" in row.kind or row.server is REDIS_SYNCING else servers.leader().address
-        argv = [*(GO if "etcd" in row.kind else JAVA), row.kind, endpoints, *arguments]
+        argv = [*DRIVERS["Go" if "etcd" in row.kind else "Java"], row.kind, endpoints, *arguments]
         with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as driver:
             stalled = threading.Timer(sum(seconds for _, seconds in phases) + SPARE_SECONDS, driver.kill)
             stalled.start()

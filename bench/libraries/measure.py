@@ -11,16 +11,10 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/bed/python"))
 
 from servers import Failed, output_of
-from systems import BUILT, ETCD, KUNCI, REDIS_DEFAULT, REDIS_SYNCING, REDIS_THREE, ZOOKEEPER, System
+from systems import BUILT, DRIVERS, ETCD, KUNCI, REDIS_DEFAULT, REDIS_SYNCING, REDIS_THREE, ZOOKEEPER, System
 
 OPERATIONS_IN_A_CYCLE = 2
 DRIVER_SPARE_SECONDS = 180
-DRIVERS = {
-    "Python": (BUILT / "python/venv/bin/python", BUILT / "python/driver.py"),
-    "TypeScript": ("node", BUILT / "typescript/driver.mjs"),
-    "Go": (BUILT / "go/driver",),
-    "Java": ("java", "-cp", f"{BUILT}/java/classes:{BUILT}/java/jars/*", "Driver"),
-}
 
 
 @dataclass(frozen=True)

@@ -16,6 +16,12 @@ BUILT = ROOT / "target/libraries"
 KUNCI_BIN = os.environ.setdefault("KUNCI_BIN", str(ROOT / "target/shipped/linux-x86_64/kunci"))
 Etcd.PROGRAM = os.environ.get("ETCD_BIN", str(BUILT / "go/etcd"))
 ZooKeeper.JAR = os.environ.get("ZOOKEEPER_CLASSPATH", ZooKeeper.JAR)
+DRIVERS: dict[str, tuple[str | Path, ...]] = {
+    "Python": (BUILT / "python/venv/bin/python", BUILT / "python/driver.py"),
+    "TypeScript": ("node", BUILT / "typescript/driver.mjs"),
+    "Go": (BUILT / "go/driver",),
+    "Java": ("java", "-cp", f"{BUILT}/java/classes:{BUILT}/java/jars/*", "Driver"),
+}
 
 
 @dataclass(frozen=True)

@@ -12,6 +12,9 @@ use kunci_types::ResourceName;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The answer of one job, and what it read and wrote.
+pub(crate) type Run = (RedisAnswer, Footprint);
+
 /// One atomic step. It may run any number of times before one run counts.
 #[derive(Clone)]
 pub(crate) enum KeyJob {
@@ -33,7 +36,7 @@ impl KeyJob {
         source: &mut dyn NameSource,
         context: RunContext<'_>,
         hidden: &[ResourceName],
-    ) -> (RedisAnswer, Footprint) {
+    ) -> Run {
         let mut draft = KeyDraft::new(source, context, hidden);
         let answer = self.on(&mut draft);
         match (draft.check_long_names().and(answer), draft.into_footprint()) {

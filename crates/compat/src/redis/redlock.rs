@@ -9,11 +9,10 @@
 //! A plain client that repeats a value at another node can't be told from a Redlock client. So this is done only for the keys that
 //! the operator has named.
 
-use crate::redis::answer::RedisAnswer;
 use crate::redis::draft::{Footprint, NameSource, NameState, RunContext};
 use crate::redis::fault::CommandFault;
 use crate::redis::glob::Glob;
-use crate::redis::job::KeyJob;
+use crate::redis::job::{KeyJob, Run};
 use crate::{ClusterFacts, Keys};
 use kunci_core::key::{KeyLife, KeyView, ValueTag};
 use kunci_types::{KeyValue, ResourceName, ValueForm};
@@ -24,8 +23,6 @@ const VALUE_BYTES_MIN: usize = 8;
 const RANDOM_BYTES_MIN: usize = 16;
 /// A Redlock client has asked all its servers within this time.
 const ASKED_WITHIN_MS: u64 = 500;
-
-type Run = (RedisAnswer, Footprint);
 
 /// One node as a server of Redlock.
 pub(crate) struct RedlockServer<'a> {

@@ -12,6 +12,7 @@ use crate::redis::clock::ClockUse;
 use crate::redis::command::messages_of;
 use crate::redis::draft::{Footprint, NameSource, NameState};
 use crate::redis::helper::is_derived;
+use crate::redis::job::Run;
 use crate::redis::limits::UNSENT_BYTES_MAX;
 use crate::redis::names::{channel_of, without_database};
 use crate::redis::value::RedisType;
@@ -21,9 +22,6 @@ use kunci_core::key::{
 };
 use kunci_types::{KeyValue, ResourceName, Revision};
 use std::time::Duration;
-
-/// The answer of one job, and what it read and wrote.
-pub(super) type Run = (RedisAnswer, Footprint);
 
 /// What a group may contain.
 #[derive(Clone, Copy)]

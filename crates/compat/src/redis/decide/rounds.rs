@@ -1,4 +1,5 @@
-//! The rounds in which jobs are decided. Each runs them, sends at most one request, and learns from its answer.
+//! The rounds in which jobs are decided. Each runs them, and then waits for a hot name, or asks the leader and learns from its
+//! answer.
 
 use super::group::{Group, contested_name};
 use super::renewal::{Parts, is_renewal, only_extends};

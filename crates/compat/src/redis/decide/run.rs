@@ -1,10 +1,10 @@
 //! Runs jobs on what is known of their names. Nothing here sends a request.
 
-use super::group::{Group, GroupRules, Run, contested_name};
+use super::group::{Group, GroupRules, contested_name};
 use super::{KeyUser, WaitingJobs};
 use crate::redis::clock::ClockUse;
 use crate::redis::draft::{NameSource, RunContext};
-use crate::redis::job::KeyJob;
+use crate::redis::job::{KeyJob, Run};
 use crate::redis::knowledge::NameKnowledge;
 use crate::redis::limits::{FULL_BUDGET, HOT_GROUP_TIME_MAX, QUICK_BUDGET, ScriptBudget};
 use crate::redis::redlock::RedlockServer;

@@ -9,7 +9,7 @@ use kunci_types::Revision;
 const RELEASE: &str =
     "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end";
 
-fn puts(transaction: &Transaction, name: &str) -> bool {
+pub(super) fn puts(transaction: &Transaction, name: &str) -> bool {
     transaction
         .then
         .iter()

@@ -1,11 +1,12 @@
 //! Many connections on one name: which commands share a commit, and what happens when too many wait.
 
 use super::FakeNode;
+use super::decisions::puts;
 use super::node::Talker;
 use crate::redis::limits::{READ_HOLDS_MAX, WAITED_MAX};
 use futures::future::join_all;
 use kunci_api::{Code, Problem};
-use kunci_core::key::{KeyOperation, Transaction};
+use kunci_core::key::Transaction;
 use kunci_process::{now, since, sleep};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -43,11 +44,6 @@ fn record(node: &FakeNode) -> Arc<Mutex<Vec<Transaction>>> {
         None
     }));
     asked
-}
-
-fn puts(transaction: &Transaction, name: &str) -> bool {
-    let is_it = |operation: &_| matches!(operation, KeyOperation::Put(put) if put.name.as_str() == name);
-    transaction.then.iter().any(is_it)
 }
 
 #[tokio::test(start_paused = true)]
