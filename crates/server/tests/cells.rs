@@ -218,6 +218,27 @@ async fn a_cell_is_reached_after_the_death_of_its_leader() {
 }
 
 #[virtual_time::test]
+async fn no_client_is_sent_to_an_empty_replacement_before_it_has_joined() {
+    let ((root, eu), empty) = tokio::join!(two_cells(), Node::start());
+    let status = async || sent(&root, "Q eu/1\n").await.read_until("\n").await;
+    let address = empty.address.to_string();
+    eu.stop().await;
+    let candidate = ok(empty.get("/cells/candidate").await).body["candidate"].clone();
+    let asked = json!({"name": "eu", "candidate": candidate, "replace": true, "withoutBackup": true});
+    until("the lost cell is silent", async || root.post("/cells/add", asked.clone()).await.status == 200)
+        .await;
+    let invitation = ok(root.post("/cells/add", asked).await).body;
+
+    let line = status().await;
+    assert!(line.contains(" code=no_quorum applied=no ") && !line.contains(&address), "{line}");
+    assert_eq!(ok(root.get("/cells/addresses").await).body["cells"], json!([[]]));
+    assert_eq!(root.acquire("eu%2F1", "a").await.status, 503);
+
+    ok(empty.post("/cells/join", invitation).await);
+    until("clients are sent there", async || status().await.contains(&format!(" members={address} "))).await;
+}
+
+#[virtual_time::test]
 async fn a_bad_join_or_move_says_what_was_expected_and_changes_nothing() {
     let ((root, _eu), used) = tokio::join!(two_cells(), Node::start());
     let before = root.get("/cells").await.body["placements"].take();

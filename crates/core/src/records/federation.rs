@@ -70,7 +70,7 @@ pub struct CellMember {
     pub id_in_certificate: NodeId,
     /// Its address for peers.
     pub peer: String,
-    /// Its address for clients.
+    /// Its address for clients. It is empty while its cluster is to replace a lost cell, and hasn't joined yet.
     pub address: String,
 }
 

@@ -143,6 +143,7 @@ pub(super) fn unreadable(table: &View<'_>, name: &ResourceName) -> Option<Mispla
     table.misplaced(name)
 }
 
-fn addresses_of(cell: &CellRecord) -> Vec<String> {
-    cell.members.iter().map(|member| member.address.clone()).collect()
+/// Where a cell serves clients. A replacement that hasn't joined yet has no such address.
+pub(super) fn addresses_of(cell: &CellRecord) -> Vec<String> {
+    cell.members.iter().map(|member| member.address.clone()).filter(|address| !address.is_empty()).collect()
 }

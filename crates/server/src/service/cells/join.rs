@@ -46,7 +46,7 @@ impl Service {
             let cell = self
                 .replaced_cell(&name, &candidate, without_backup)
                 .map_err(|why| self.refuse(refusal::cell_unchanged(&why)))?;
-            CellCommand::Replace(name, Candidate { cell: Some(cell), ..candidate })
+            CellCommand::Replace(name, replacement(candidate, cell))
         } else if without_backup {
             let text =
                 "it is only for a cluster that replaces a lost cell: expected `replace` too".to_owned();
@@ -165,6 +165,17 @@ impl Service {
         }
         Ok(())
     }
+}
+
+/// The candidate as the federation records it in place of `cell`.
+///
+/// Until an empty cluster has joined, it is a lone cluster, which grants every name. No cell may send a client there, so its record
+/// has no addresses for clients. Its leader adds them after the join, as it does after a change of its members.
+fn replacement(mut candidate: Candidate, cell: (FederationId, CellNumber)) -> Candidate {
+    if candidate.cell.replace(cell).is_none() {
+        candidate.members.iter_mut().for_each(|member| member.address.clear());
+    }
+    candidate
 }
 
 fn check_name(field: &str, name: &str) -> Result<(), Invalid> {

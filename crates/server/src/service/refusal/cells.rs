@@ -1,5 +1,6 @@
 //! The errors of a cell. They use the codes of a lone cluster with a reason, so that every client can show them.
 
+use crate::service::cells::addresses_of;
 use kunci_api::wire::{Code, Problem, REASON_CROSS_CELL, REASON_MOVING, REASON_WRONG_CELL};
 use kunci_core::cell::{CellNumber, CellRefusal, Federation, HistoryLoss, Misplaced};
 use kunci_types::{Quoted, ResourceName};
@@ -14,7 +15,16 @@ pub(in crate::service) fn misplaced(
     why: Misplaced,
 ) -> Problem {
     let cell = |number: CellNumber| view.map_or("unknown", |view| view.name_of(number));
+    let has_no_address =
+        |number| view.and_then(|view| view.cell(number)).is_some_and(|cell| addresses_of(cell).is_empty());
     match why {
+        Misplaced::Elsewhere(owner) if has_no_address(owner) => {
+            let detail = format!(
+                "the resource is in cell {}, whose replacement hasn't joined yet: if that lasts, repeat `kunci cells join … --replace`",
+                cell(owner)
+            );
+            Problem::new(Code::NoQuorum, detail)
+        }
         Misplaced::Elsewhere(owner) => wrong_cell(format!(
             "the resource is in cell {}: connect to that cell, or use a kunci library that routes between cells",
             cell(owner)
