@@ -86,6 +86,8 @@ fn untrue_znode(ledger: &CellLedger, seen: &ZnodeSighting) -> Option<String> {
     let fits = |state: &Vec<(&str, &(u64, u64))>| match (shown, state.split_first()) {
         (ZnodeShown::Missing, own) => own.is_none(),
         (_, None) => false,
+        // A gate isn't stored. Its zxid is computed at each read, from the numbering of the cell that shows it.
+        (ZnodeShown::Stat { czxid, mzxid }, Some(_)) if path.contains("/kunci-") => czxid == mzxid,
         (ZnodeShown::Stat { czxid, mzxid }, Some(((_, stat), _))) => **stat == (*czxid, *mzxid),
         (ZnodeShown::Children(shown), Some((_, children))) => {
             shown.iter().eq(children.iter().map(|(path, _)| path))
