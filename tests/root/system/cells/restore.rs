@@ -1,7 +1,8 @@
 //! Restoring a cell from its backup.
 
 use super::{DevCells, exits, lone_node, pairs, restored_node, run, token};
-use kunci_harness::cluster::until;
+use kunci_harness::cluster::{cluster, signal, until};
+use kunci_harness::node::{Node, free_port};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -129,4 +130,29 @@ fn no_cell_has_the_change_of_a_restored_root_that_only_some_have_confirmed() {
     let changed = exits(3, &mut cells.at(1, &change)).json();
 
     assert_eq!(changed["unconfirmedCells"], serde_json::json!(["cell-1", "cell-2"]));
+}
+
+#[test]
+fn a_cell_that_has_missed_the_replacement_of_all_nodes_of_the_root_finds_it_after_a_repeated_join() {
+    let cells = DevCells::start("2");
+    cells.done(0, "cells assign jobs cell-1");
+    cells.done(1, "acquire jobs/1 --ttl 1h");
+    let (peer, paused) = (format!("127.0.0.1:{}", free_port()), cells.dev.pid(1).unwrap());
+    let flags = [&["--peer", &peer, "--wait-for-cluster"], &super::WITH_KEYS[..]].concat();
+    let mut new = Node::spawn(&cells.directory.path().join("new"), free_port(), &flags);
+    new.until("the node answers", |node| cluster(node.http()).is_some());
+    let states = |cell| pairs(&run(&mut cells.at(cell, "cells --json")).json()["cells"], ["name", "state"]);
+    signal(paused, "STOP");
+    // Its last request for the root's addresses is over by then.
+    until("the root misses it", || (states(0)[1] == "cell-1 unreachable").then_some(()));
+    cells.done(0, &format!("cluster add {peer}"));
+    cells.done(0, "cluster remove 1");
+    cells.kill(0);
+    signal(paused, "CONT");
+    assert_eq!(states(1), ["root unreachable", "cell-1 serving"]);
+
+    cells.done(1, &format!("cells join cell-1 {} --replace --endpoints {}", cells.dev.http(1), new.http()));
+
+    assert_eq!(states(1), ["root serving", "cell-1 serving"]);
+    cells.fails(1, "acquire jobs/1 --try", 1, "held");
 }

@@ -47,6 +47,20 @@ impl CellOperator {
         cluster.announce();
     }
 
+    /// Repeats the join of a cell, as the manual says, if all nodes that it knows of the other cells have gone.
+    pub(super) async fn join_again_if_alone(&mut self, cluster: &Simulation) {
+        let Ok(known) = self.ask(&cluster.names(), "/cells/addresses", None).await else { return };
+        let known = known["cells"].as_array().into_iter().flatten().filter_map(Value::as_array).flatten();
+        let running = self.sim.addresses();
+        if known.filter_map(Value::as_str).any(|known| running.iter().any(|address| address == known)) {
+            return;
+        }
+        // The names of the other cells are refused.
+        for name in NAMES {
+            drop(self.try_join(cluster, name, Some(CellRecovery::Restore)).await);
+        }
+    }
+
     async fn try_join(
         &mut self,
         cluster: &Simulation,

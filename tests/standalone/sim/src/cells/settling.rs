@@ -10,6 +10,8 @@ use tokio::time::{Instant, sleep};
 
 /// The longest hold of the load, the expiry of its lease and the retry window, with some time to spare.
 const MOVES_END_WITHIN: Duration = Duration::from_secs(75);
+/// After this long the operator looks for a cell that can't find the others.
+const HELPS_AFTER: Duration = Duration::from_secs(30);
 /// Longer than a restore keeps resources closed.
 const SERVED_WITHIN: Duration = Duration::from_secs(15);
 /// The interval of the requests.
@@ -30,6 +32,11 @@ pub(crate) async fn check_moves_end(sim: &Simulation) {
         if began.elapsed() > MOVES_END_WITHIN {
             return sim
                 .broken("cell_moves_end", || format!("after {MOVES_END_WITHIN:?} without faults: {seen}"));
+        }
+        if began.elapsed() > HELPS_AFTER {
+            for cell in sim.announced() {
+                operator.join_again_if_alone(&cell).await;
+            }
         }
         sleep(ASK_EVERY).await;
     }
