@@ -161,7 +161,14 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
     if let (ResourceScope::Resource(resource), None) = (scope, only)
         && !(spares_restores && DelayedNames::find(calls, scope).await.has_restored())
     {
-        already &= calls.open_resource(resource).await?.already;
+        match calls.open_resource(resource).await {
+            Ok(opened) => already &= opened.already,
+            // That exit code would say that nothing was applied, although a closure has ended.
+            Err(error) if !already && Failure::from(error.clone()).exit == Exit::Unavailable => {
+                not_done.push(format!("the rest of an --at-least couldn't be ended ({error})"));
+            }
+            Err(error) => return Err(error),
+        }
     }
     let mut delayed = DelayedNames::find(calls, scope).await;
     let mut opened_resources = Vec::new();

@@ -11,8 +11,10 @@ fn with_a_cell_down_each_command_does_its_part_in_the_others_and_fails() {
     cells.done(0, "cells assign asia cell-2");
     cells.done(0, "acquire us/1 --owner here --ttl 10m");
     until("it is recorded", || cells.done(0, "audit us/1").stdout.find("granted"));
+    cells.done(0, "close eu/1 --reason repair");
     cells.kill(1);
 
+    cells.fails(0, "open eu/1 --retry-timeout 200ms", 3, "not confirmed by cell-1");
     cells.fails(0, "token-floor 5000000 --retry-timeout 200ms", 3, "cell cell-1 has failed");
     assert!(token(&cells.json(0, "acquire asia/1")) > 5_000_000);
     std::fs::write(cells.directory.path().join("file.toml"), "policy.waitersMax = 77").unwrap();
