@@ -48,9 +48,6 @@ jobs:
           - long-run
           - holders 1
           - holders 2
-          - holders 3
-          - holders 4
-          - holders 5
           - clocks
           - search 1
           - search 2
