@@ -26,12 +26,14 @@ namespace eval foreign {
         "SCAN regression test *"
     }
     # In kunci these pass or fail by chance. It serves a waiter after it has answered the push, and stores a time of day as a TTL.
+    # A fast processor finishes the script of the last test within the time limit of scripts.
     variable racing_names {
         "Circular BRPOPLPUSH"
         "Linked LMOVEs"
         "PUSH resulting from BRPOPLPUSH affect WATCH"
         "* with multiple blocked clients"
         "PEXPIRETIME returns absolute expiration time in milliseconds"
+        "Timedout script link is still usable after Lua returns"
     }
 }
 
