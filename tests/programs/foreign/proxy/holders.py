@@ -25,7 +25,7 @@ TTL = 120
 @contextmanager
 def with_http(proxy: HAProxy, name: str) -> Iterator[None]:
     def post(action: str, body: dict[str, object]) -> Any:
-        headers = {"Content-Type": "application/json", "Authorization": f"Bearer {token('admin')}"}
+        headers = {"Content-Type": "application/json", "Authorization": f"Bearer {token('admin.token')}"}
         with direct.open(Request(f"http://{proxy.http.address}/locks/{name}/{action}", json.dumps(body).encode(), headers)) as answer:
             return json.load(answer)
 
