@@ -7,7 +7,7 @@ from contextlib import ExitStack
 
 import pytest
 import redis
-from cluster import Node
+from cluster import Cluster
 from conftest import LOGS, require_access
 from room import FOREIGN
 from servers import HOST, Redis
@@ -35,8 +35,9 @@ DESCRIPTIONS = re.compile(r"AUTH|HELLO|INFO|ROLE|COMMAND.*|.* HELP|CLIENT (ID|IN
 def ports(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[int, int]]:
     """Those of kunci, where a lock is held, and of Redis' sentinel."""
     with ExitStack() as stack:
-        node = stack.enter_context(Node(LOGS))
-        token = require_access(node, tmp_path_factory.mktemp("tokens"), "lock prefix jobs/")
+        cluster = stack.enter_context(Cluster(LOGS, size=1))
+        node = cluster.nodes[0]
+        token = require_access(cluster, tmp_path_factory.mktemp("tokens"), "lock prefix jobs/")
         holder = stack.enter_context(redis.Redis(HOST, node.port, password=token, client_name=SECRET))
         assert holder.set(SECRET, SECRET, ex=300)
         real = stack.enter_context(Sentinel(LOGS, stack.enter_context(Redis(LOGS)).port))
