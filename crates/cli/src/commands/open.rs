@@ -163,11 +163,7 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
     {
         match calls.open_resource(resource).await {
             Ok(opened) => already &= opened.already,
-            // That exit code would say that nothing was applied, although a closure has ended.
-            Err(error) if !already && Failure::from(error.clone()).exit == Exit::Unavailable => {
-                not_done.push(format!("the rest of an --at-least couldn't be ended ({error})"));
-            }
-            Err(error) => return Err(error),
+            Err(error) => not_done.push(as_not_done(error, already)?),
         }
     }
     let mut delayed = DelayedNames::find(calls, scope).await;
@@ -193,6 +189,15 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
         unconfirmed_cells,
         not_done,
     })
+}
+
+/// The reason to report if a resource's cell can't be reached after a closure has ended. As an error, it would give the exit code
+/// which says that nothing was applied.
+fn as_not_done(error: Error, is_unchanged: bool) -> Result<String, Error> {
+    if is_unchanged || Failure::from(error.clone()).exit != Exit::Unavailable {
+        return Err(error);
+    }
+    Ok(format!("the rest of an --at-least couldn't be ended ({error})"))
 }
 
 fn scope_of(closure: &ClosureBody) -> Option<ResourceScope> {
