@@ -20,7 +20,8 @@ pub(in crate::service) fn misplaced(
     match why {
         Misplaced::Elsewhere(owner) if has_no_address(owner) => {
             let detail = format!(
-                "the resource is in cell {}, whose replacement hasn't joined yet: if that lasts, repeat `kunci cells join … --replace`",
+                "the resource is in cell {}, whose replacement hasn't joined yet: if that lasts, repeat \
+                 `kunci cells join … --replace --without-backup`",
                 cell(owner)
             );
             Problem::new(Code::NoQuorum, detail)
