@@ -65,12 +65,15 @@ sed -i 's/^#components:/components:/' kustomization.yaml
 cp -r . ../earlier
 git -C "$REPO" -c safe.directory="$REPO" archive b83618c1:deploy/kubernetes | tar -x -C ../earlier --exclude kustomization.yaml
 kubectl apply --kustomize ../earlier --output name >../earlier/objects
-eventually prints 1 count pods --namespace kunci --selector job-name=kunci-form
-kubectl --namespace kunci delete job/kunci-form
-# No kubelet confirms that the pod has stopped.
-kubectl --namespace kunci delete pods --selector job-name=kunci-form --force --ignore-not-found
-kubectl apply --kustomize . --output name | grep -Fxf ../earlier/objects | diff ../earlier/objects -
 use_namespace kunci
+# If the rollout replaced a pod while it is being placed, the scheduler would count both pods.
+eventually prints "north south west" zones kunci
+eventually prints 1 count pods --selector job-name=kunci-form
+kubectl delete job/kunci-form
+# No kubelet confirms that a pod has stopped, or makes one ready so that a rollout goes on.
+kubectl delete pods --selector job-name=kunci-form --force --ignore-not-found
+kubectl apply --kustomize . --output name | grep -Fxf ../earlier/objects | diff ../earlier/objects -
+kubectl delete pods --selector app.kubernetes.io/component=node --force --wait=false
 kubectl apply --filename job/cronjob.yaml
 admits 6
 eventually prints "north south west" zones kunci
