@@ -22,26 +22,27 @@ def call(command: list[str | Path], cwd: Path, **variables: str) -> None:
     subprocess.run(command, cwd=cwd, env={**os.environ, **variables}, stdin=subprocess.DEVNULL, check=True)
 
 
-def pytest(release: Release, part: str, environment: str, files: list[Path]) -> None:
-    """The environment has today's wheel."""
+def pytest(release: Release, part: str, files: list[Path], *, tests_in: str, programs_in: str) -> None:
+    """The tests run in one virtual environment, and the programs that they start in another. Both have today's wheel."""
     if not files:
         return
     project = release.tree / "sdk/python"
     left_out = [f"--deselect={test}" for test in release.left_out(part)]
     call(
-        [SDK / "python" / environment / "bin/python", "-m", "pytest", "--quiet", "-p", "no:cacheprovider", *left_out, *files],
+        [SDK / "python" / tests_in / "bin/python", "-m", "pytest", "--quiet", "-p", "no:cacheprovider", *left_out, *files],
         project,
-        KUNCI_PROJECT_PYTHON=str(SDK / "python/project/bin/python"),
+        KUNCI_PROJECT_PYTHON=str(SDK / "python" / programs_in / "bin/python"),
         PYTHONPYCACHEPREFIX=str(SDK / "python/cache/bytecode"),
     )
 
 
 def python(release: Release) -> None:
-    pytest(release, "python", "tools", release.test_files("sdk/python/tests", "test_*.py"))
+    pytest(release, "python", release.test_files("sdk/python/tests", "test_*.py"), tests_in="tools", programs_in="project")
 
 
 def python_adapters(release: Release) -> None:
-    pytest(release, "python-adapters", "integrations", release.test_files("sdk/python/integrations", "test_*.py"))
+    files = release.test_files("sdk/python/integrations", "test_*.py")
+    pytest(release, "python-adapters", files, tests_in="integrations", programs_in="integrations")
 
 
 def typescript(release: Release) -> None:
@@ -79,6 +80,8 @@ def go(release: Release) -> None:
 
 
 def go_adapters(release: Release) -> None:
+    """Today's module file names today's version."""
+    release.take_todays("sdk/go/integrations/go.mod", "sdk/go/integrations/go.sum")
     modules = str(SDK / "go/dependencies")
     go_test(release, "go-adapters", "sdk/go/integrations", ["./election", "./telemetry"], GOMODCACHE=modules)
 
