@@ -66,7 +66,8 @@ pub(crate) async fn serve(call: EtcdCall, request: Request<Bytes>) -> Response<G
     match served.await {
         Ok(GatewayAnswer::One(json)) => response(StatusCode::OK, whole(&json)),
         // As in etcd, the headers wait for the first message, so that an error gets its own HTTP status.
-        Ok(GatewayAnswer::Stream(answers)) => match answers.into_future().await {
+        // A stream without messages is polled again after its end, which only a fused one allows.
+        Ok(GatewayAnswer::Stream(answers)) => match answers.fuse().into_future().await {
             (Some(Err(status)), _) => refused(&status),
             (first, rest) => {
                 let lines = stream::iter(first).chain(rest).map(|answer| Ok(Frame::data(line(answer))));

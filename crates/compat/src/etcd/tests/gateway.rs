@@ -59,3 +59,13 @@ async fn a_stream_has_one_message_in_each_chunk_and_its_error_last() {
     );
     assert_eq!((chunks.len(), &chunks[2]["error"]["message"]), (3, &json!("etcdserver: server stopped")));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_without_messages_has_an_empty_body() {
+    let mut scene = Scene::new().await;
+    for (path, body) in [("/v3/lease/keepalive", ""), ("/v3/lease/keepalive", " \r\n"), ("/v3/watch", "")] {
+        let answer = soon(post(&scene.server, path, body)).await.unwrap();
+        assert_eq!(answer, (StatusCode::OK, Vec::new()), "{path} {body:?}");
+    }
+    scene.asks_no_more().await;
+}
