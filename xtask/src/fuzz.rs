@@ -2,7 +2,7 @@
 
 use crate::repo::Repo;
 use crate::{programs, run};
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, anyhow, bail, ensure};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -12,7 +12,7 @@ const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-leve
                      -Cllvm-args=-sanitizer-coverage-pc-table -Cllvm-args=-sanitizer-coverage-trace-compares \
                      --cfg fuzzing";
 
-/// Builds the targets, then runs each for `seconds` over its corpus.
+/// Builds the targets, then runs each for `seconds` over its corpus. It goes on after a target has failed.
 pub(crate) fn run(repo: &Repo, seconds: u32) -> anyhow::Result<()> {
     programs::provide_all(&["c++"])?;
     let (directory, target) = (repo.root().join("fuzz"), repo.target().join("fuzz"));
@@ -24,12 +24,18 @@ pub(crate) fn run(repo: &Repo, seconds: u32) -> anyhow::Result<()> {
     };
     // A target uses one processor, so running one target for each processor slows none of them.
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    targets(&directory)?.chunks(processors).try_for_each(|names| {
+    let mut failures = Vec::new();
+    for names in targets(&directory)?.chunks(processors) {
         std::thread::scope(|scope| {
             let running: Vec<_> = names.iter().map(|name| scope.spawn(|| fuzz_named(name))).collect();
-            running.into_iter().try_for_each(|one| one.join().map_err(|_| anyhow!("a thread panicked"))?)
-        })
-    })
+            for one in running {
+                let result = one.join().unwrap_or_else(|_| Err(anyhow!("a thread panicked")));
+                failures.extend(result.err().map(|error| format!("{error:#}")));
+            }
+        });
+    }
+    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
 }
 
 /// The command that builds the targets.
