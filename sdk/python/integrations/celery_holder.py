@@ -2,25 +2,48 @@
 
 import os
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 from typing import Any
+from uuid import uuid4
 
 from celery import Celery
 from celery.signals import worker_ready
+from kombu.transport import filesystem
+from kombu.utils.json import dumps
 
 from commands import Command
 from hold import RETRY_AFTER, Holder, attempt
 from kunci_client import Client
 
+MESSAGES = Path("messages")
+
 command = Command(os.environ["HOLD"])
 holder = Holder(command)
 client = Client(command.endpoints(), **holder.client_options)
 
+
+class Channel(filesystem.Channel):
+    """Names a message once it is whole. With kombu's channel, a worker can read an empty file."""
+
+    def _put(self, queue: str, payload: object, **_: object) -> None:
+        with NamedTemporaryFile("w", dir=".", delete=False) as file:
+            file.write(dumps(payload))
+        Path(file.name).rename(MESSAGES / f"{uuid4()}.{queue}.msg")
+
+
+class Transport(filesystem.Transport):
+    """A broker that keeps its messages in the directory `MESSAGES`."""
+
+    Channel = Channel
+
+
+MESSAGES.mkdir(exist_ok=True)
 app = Celery(broker="filesystem://")
-app.conf.broker_transport_options = {"polling_interval": RETRY_AFTER}
-# This broker writes messages to the directory `data_out`, and reads them from `data_in`.
-if not Path("data_out").exists():
-    Path("data_out").mkdir()
-    Path("data_in").symlink_to("data_out")
+app.conf.broker_transport = f"{__name__}:Transport"
+app.conf.broker_transport_options = {
+    "data_folder_in": str(MESSAGES),
+    "polling_interval": RETRY_AFTER,
+}
 
 
 @app.task(bind=True, max_retries=None)
