@@ -64,7 +64,8 @@ mod tests {
         for holder in holder::read_all().unwrap() {
             for limit in &holder.limits {
                 assert!(limit.is_on_its_page(), "{} lacks: {}", limit.page, limit.sentence);
-                assert!(limit.is_of_search() || !limit.disturbances.is_empty(), "{}", limit.sentence);
+                let names_cells = !limit.disturbances.is_empty() || !limit.races.is_empty();
+                assert!(limit.is_of_search() || names_cells, "{}", limit.sentence);
                 for name in limit.disturbances.iter().chain(&limit.races) {
                     let exists = rows.iter().any(|row| row.name == *name && row.applies_to(&holder));
                     assert!(exists, "{}: {name}", holder.name);
