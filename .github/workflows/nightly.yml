@@ -48,6 +48,7 @@ jobs:
           - long-run
           - holders 1
           - holders 2
+          - holders 3
           - clocks
           - search 1
           - search 2

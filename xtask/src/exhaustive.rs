@@ -85,12 +85,12 @@ pub(crate) const JOBS: &[Job] = &[
     Job {
         name: "holders",
         about: "The table of holders, except for the false clocks",
-        parts: 2,
+        parts: 3,
         stages: &[in_order![
             "{dist}",
             BUILD_LIBRARIES,
             "{shipped} cargo xtask sdk --build-only --integrations",
-            "{shipped} cargo xtask conformance table --except clock --part {part} --jobs 20",
+            "{shipped} cargo xtask conformance table --except clock --part {part} --jobs 12",
         ]],
     },
     Job {
