@@ -15,7 +15,8 @@ from commands import Command
 from hold import RETRY_AFTER, Holder, attempt
 from kunci_client import Client
 
-MESSAGES = Path("messages")
+# kombu reads from this directory by default.
+MESSAGES = Path("data_in")
 
 command = Command(os.environ["HOLD"])
 holder = Holder(command)
@@ -40,10 +41,7 @@ class Transport(filesystem.Transport):
 MESSAGES.mkdir(exist_ok=True)
 app = Celery(broker="filesystem://")
 app.conf.broker_transport = f"{__name__}:Transport"
-app.conf.broker_transport_options = {
-    "data_folder_in": str(MESSAGES),
-    "polling_interval": RETRY_AFTER,
-}
+app.conf.broker_transport_options = {"polling_interval": RETRY_AFTER}
 
 
 @app.task(bind=True, max_retries=None)
