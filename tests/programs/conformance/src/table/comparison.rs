@@ -8,7 +8,7 @@ use std::time::Duration;
 const COMPARED_RUNS_MIN: usize = 3;
 /// Overlaps that differ by less count as equal. Work is reported every 50 ms, and some waiters poll only every 250 ms.
 const OVERLAP_NOISE: Duration = Duration::from_millis(250);
-/// From so many overlaps on, kunci's longest isn't compared. One late step of the test, on a busy machine, lengthens an overlap.
+/// If kunci has at least this many overlaps, its longest one is left out, because a busy machine can lengthen a single overlap.
 const OVERLAPS_FOR_AN_OUTLIER: usize = 10;
 
 /// The broken promises of each run of one cell with one server.

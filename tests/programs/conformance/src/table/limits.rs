@@ -9,7 +9,7 @@ pub(super) struct StatedLimit {
     /// Their whole names. The failure has to show in each of them.
     #[serde(default)]
     pub(super) disturbances: Vec<String>,
-    /// Further disturbances, in which the same failure is a rare race, and so need not show.
+    /// Disturbances in which the failure is a rare race, and so need not show.
     #[serde(default)]
     pub(super) races: Vec<String>,
     /// The texts that a fault of the search has in its name. The failure has to show in one such fault.
