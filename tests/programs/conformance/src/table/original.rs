@@ -33,7 +33,10 @@ pub(super) fn obstacle(row: &Disturbance, holder: &HolderKind) -> Option<&'stati
 /// The servers with which a foreign cell is compared. etcd and ZooKeeper get three members if a step picks one out.
 pub(super) fn cluster(row: &Disturbance, holder: &HolderKind) -> Option<ClusterOptions> {
     let script = holder.original().filter(|_| obstacle(row, holder).is_none())?;
-    let is_single = holder.has("redis") || !row.has_step("-node ");
+    // When go-zookeeper has tried its last address, it drops its unsent requests. So a single address hides what a paused client
+    // sends in its next session.
+    let needs_addresses = holder.has("zookeeper") && row.has_step("pause ");
+    let is_single = holder.has("redis") || !(row.has_step("-node ") || needs_addresses);
     Some(ClusterOptions { original: Some(script), is_single, ..row.cluster })
 }
 
