@@ -8,8 +8,6 @@ use std::time::Duration;
 const COMPARED_RUNS_MIN: usize = 3;
 /// Overlaps that differ by less count as equal. Work is reported every 50 ms, and some waiters poll only every 250 ms.
 const OVERLAP_NOISE: Duration = Duration::from_millis(250);
-/// If kunci has at least this many overlaps, its longest one is left out, because a busy machine can lengthen a single overlap.
-const OVERLAPS_FOR_AN_OUTLIER: usize = 10;
 
 /// The broken promises of each run of one cell with one server.
 #[derive(Default)]
@@ -27,17 +25,15 @@ impl CellRuns {
         self.0.len() >= COMPARED_RUNS_MIN
             && ours.count <= theirs.count + self.0.len() / 4
             && ours.median <= theirs.median + OVERLAP_NOISE
-            && ours.longest_but_outlier <= theirs.longest + OVERLAP_NOISE
+            && ours.longest <= theirs.longest + OVERLAP_NOISE
     }
 
     fn tally(&self, failure: &BrokenPromise) -> Option<FailureTally> {
         let mut overlaps: Vec<_> =
             self.failures().filter(|one| one.is_like(failure)).map(|one| one.overlap).collect();
         overlaps.sort();
-        let outliers = usize::from(overlaps.len() >= OVERLAPS_FOR_AN_OUTLIER);
         Some(FailureTally {
             longest: *overlaps.last()?,
-            longest_but_outlier: overlaps[overlaps.len() - 1 - outliers],
             median: overlaps[overlaps.len() / 2],
             count: overlaps.len(),
         })
@@ -48,7 +44,6 @@ struct FailureTally {
     count: usize,
     median: Duration,
     longest: Duration,
-    longest_but_outlier: Duration,
 }
 
 impl fmt::Display for CellRuns {
@@ -56,8 +51,7 @@ impl fmt::Display for CellRuns {
         write!(f, "runs: {}", self.0.len())?;
         for (index, failure) in self.failures().enumerate() {
             let is_new = !self.failures().take(index).any(|earlier| earlier.is_like(failure));
-            if let Some(FailureTally { count, median, longest, .. }) = self.tally(failure).filter(|_| is_new)
-            {
+            if let Some(FailureTally { count, median, longest }) = self.tally(failure).filter(|_| is_new) {
                 write!(f, "; {:?} in {count}: {}", failure.promise, failure.how)?;
                 if !longest.is_zero() {
                     write!(f, " (median {} ms, longest {} ms)", median.as_millis(), longest.as_millis())?;
@@ -104,13 +98,6 @@ mod tests {
         assert!(is_excused(&[900, 900, 900], &[700, 700, 700]));
         assert!(!is_excused(&[900, 900, 900], &[1, 1, 900]));
         assert!(!is_excused(&[1, 1, 900], &[1, 1, 1]));
-    }
-
-    #[test]
-    fn one_long_overlap_in_ten_is_an_outlier() {
-        assert!(is_excused(&[900, 1, 1, 1, 1, 1, 1, 1, 1, 1], &[1; 10]));
-        assert!(!is_excused(&[900, 1, 1, 1, 1, 1, 1, 1, 1], &[1; 9]));
-        assert!(!is_excused(&[900, 900, 1, 1, 1, 1, 1, 1, 1, 1], &[1; 10]));
     }
 
     #[test]
