@@ -30,7 +30,8 @@ pub(super) fn obstacle(row: &Disturbance, holder: &HolderKind) -> Option<&'stati
     obstacles.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
 }
 
-/// The servers with which a foreign cell is compared. etcd and ZooKeeper get three members if a step picks one out.
+/// The servers with which a foreign cell is compared. etcd and ZooKeeper get three members if a step picks one out, and
+/// ZooKeeper also if a step pauses a holder.
 pub(super) fn cluster(row: &Disturbance, holder: &HolderKind) -> Option<ClusterOptions> {
     let script = holder.original().filter(|_| obstacle(row, holder).is_none())?;
     // When go-zookeeper has tried its last address, it drops its unsent requests. So a single address hides what a paused client
