@@ -82,4 +82,17 @@ mod tests {
             );
         }
     }
+
+    #[test]
+    fn a_paused_client_of_zookeeper_has_several_addresses() {
+        let (holders, rows) = (holder::read_all().unwrap(), disturbance::read_all().unwrap());
+        let row = rows.iter().find(|row| row.name == "a waiter is paused while it is granted").unwrap();
+        let is_single = |name: &str| {
+            let holder = holders.iter().find(|holder| holder.name == name).unwrap();
+            cluster(row, holder).unwrap().is_single
+        };
+
+        assert!(!is_single("go-zookeeper"));
+        assert!(is_single("etcd-go"));
+    }
 }
