@@ -105,6 +105,10 @@ impl Deployment {
     pub(super) fn members(&self, cell: CellName) -> BTreeMap<usize, Value> {
         let output = self.kunci(cell, "cluster status --json").output().unwrap();
         let status: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        // A new node that hasn't been taken in yet lists itself, as a healthy node with the id 0.
+        if status["clusterId"].is_null() {
+            return BTreeMap::new();
+        }
         let member = |number: usize| {
             let address = address(number).to_string();
             let member = status["nodes"].as_array()?.iter().find(|node| node["address"] == address)?;
