@@ -88,23 +88,27 @@ pub(crate) fn skips_sync(number: u64) -> bool {
 
 /// Causes the faults that some bugs need to have an effect, since the seed's own faults may not come soon enough.
 pub(crate) async fn provoke(sim: Simulation) {
-    let times = match INJECTED.get() {
-        "disk_acknowledges_before_durable" => 1,
-        // A node that has forgotten its votes counts terms from the beginning.
-        "vote_not_durable" => 4,
-        "ping_without_quorum" => return isolate_followers(&sim).await,
-        "forwarder_without_quorum" => return isolate_leaders_with_a_follower(&sim).await,
-        _ => return,
-    };
-    for _ in 0..times {
-        sleep(Duration::from_secs(5)).await;
-        for name in sim.names() {
-            sim.kill(&name, Death::Machine(Loss::All));
+    match INJECTED.get() {
+        "disk_acknowledges_before_durable" => {
+            sleep(Duration::from_secs(5)).await;
+            cut_power(&sim, &sim.names()).await;
         }
-        sleep(Duration::from_millis(500)).await;
-        for name in sim.names() {
-            sim.start(&name, Founding::WhenAsked);
-        }
+        #[cfg(kunci_inject)]
+        "vote_not_durable" => replica::interrupt_an_election(&sim).await,
+        "ping_without_quorum" => isolate_followers(&sim).await,
+        "forwarder_without_quorum" => isolate_leaders_with_a_follower(&sim).await,
+        _ => {}
+    }
+}
+
+/// Cuts the power of all machines, and starts those with these names again.
+async fn cut_power(sim: &Simulation, restarted: &[String]) {
+    for name in sim.names() {
+        sim.kill(&name, Death::Machine(Loss::All));
+    }
+    sleep(Duration::from_millis(500)).await;
+    for name in restarted {
+        sim.start(name, Founding::WhenAsked);
     }
 }
 

@@ -1,8 +1,10 @@
 //! Bugs outside of the lock table: in the log on disk, and in the leader's background tasks.
 
-use super::{InjectedBug, as_drawn};
+use super::{InjectedBug, as_drawn, cut_power};
+use crate::simulation::Simulation;
 use kunci_replica::injected::{Bug, inject_bug};
 use std::time::Duration;
+use tokio::time::sleep;
 
 pub(super) static ALL: &[InjectedBug] = &[
     InjectedBug {
@@ -23,7 +25,8 @@ pub(super) static ALL: &[InjectedBug] = &[
         name: "vote_not_durable",
         what: "a vote is kept in memory alone, so that a node that died gives another one in the same term",
         breaks: &["one_leader"],
-        aim: |plan| plan.fault_every = Duration::from_millis(500),
+        // The provoked election has to be the first one, and a new file of the log would begin with the current vote.
+        aim: |plan| (plan.fault_every, plan.log_file_records_max) = (Duration::from_secs(20), 50_000),
         begin: || inject_bug(Bug::VoteForgotten),
     },
     InjectedBug {
@@ -79,3 +82,19 @@ pub(super) static ALL: &[InjectedBug] = &[
         begin: || inject_bug(Bug::ForwarderWithoutQuorum),
     },
 ];
+
+/// Causes an election, and cuts the power as soon as a node has won it, so that no log has an entry of that term. With such an
+/// entry, a node that has forgotten its vote would end at the consensus library's own check, before it could vote again.
+pub(super) async fn interrupt_an_election(sim: &Simulation) {
+    let terms = || sim.watched().leaders.len();
+    sleep(Duration::from_secs(1)).await;
+    let (before, names) = (terms(), sim.names());
+    cut_power(sim, &names).await;
+    while !sim.is_calm() {
+        if terms() > before {
+            // The first node usually wins, and would win again.
+            return cut_power(sim, &names[1..]).await;
+        }
+        sleep(Duration::from_millis(1)).await;
+    }
+}

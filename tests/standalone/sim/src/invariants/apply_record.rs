@@ -37,7 +37,7 @@ pub(crate) struct ApplyRecord {
     pub(super) disks: BTreeMap<NodeId, (Disk, usize)>,
     /// The leader of each term of the consensus library.
     #[cfg(kunci_inject)]
-    pub(super) leaders: BTreeMap<RaftTerm, NodeId>,
+    pub(crate) leaders: BTreeMap<RaftTerm, NodeId>,
     /// When each lease expires after its last renewal, in cluster time, by token.
     ends_ms: BTreeMap<u64, u64>,
     /// When the entry of each index was first applied, in µs of simulated time.
