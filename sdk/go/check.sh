@@ -9,7 +9,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")"
 here=$PWD
 repo=$(cd ../.. && pwd)
 out=$repo/target/sdk/go
-module=kunci.example/kunci-client
 
 export KUNCI_BIN=${KUNCI_BIN:-$repo/target/debug/kunci}
 # With -race everywhere, the standard library is built once.
@@ -32,7 +31,6 @@ go_test -parallel=4 ./...
 
 go doc -all . >"$out/docs/kunci.txt"
 go doc -all ./kuncitest >"$out/docs/kuncitest.txt"
-go run dev/names/main.go $module >"$out/names.txt"
 ./pack.sh
 
 # Each install goes into a project outside the checkout, which also needs a module from another proxy.

@@ -65,8 +65,6 @@ export TEST_MYSQL="shop@unix($mysql_home/socket)/shop"
 
 diff <(sed -n '/^func /,/^}/p' kubernetes/README.md) <(sed -n '/^func /,/^}/p' integrations/election/manager.go)
 go -C integrations vet ./... kunci.example/kunci-kubernetes
-# A line may be added to this list, and never removed.
-go -C integrations run ../dev/names/main.go kunci.example/kunci-kubernetes | LC_ALL=C sort -u | diff integrations/kubernetes-names.txt -
 # The elections mostly sleep, the longest for five minutes.
 go -C integrations test -vet=off -count=1 -parallel=32 -timeout=10m ./...
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests and builds the Java libraries, tries the installed jars, and leaves target/sdk/java/{dist,docs,names.txt,driver}.
+# Tests and builds the Java libraries, tries the installed jars, and leaves target/sdk/java/{dist,docs,driver}.
 # With BUILD_ONLY=1 it runs no test.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
@@ -43,9 +43,6 @@ libraries=$(find "$repository"/{org/{junit,apiguardian,jspecify,springframework}
 javadoc "${quick[@]/#/-J}" -quiet -Xdoclint:all,-missing -Werror -encoding UTF-8 -notimestamp -windowtitle kunci \
     -cp "$libraries" -sourcepath "$(printf '%s\n' kunci-*/src/main/java | paste -sd: -)" -subpackages kunci \
     -exclude kunci.client.internal -d "$out/docs"
-
-javac "${quick[@]/#/-J}" -Xlint:all -Werror -encoding UTF-8 -d "$out/build/names" dev/*.java
-java "${quick[@]}" -cp "$out/build/names:$out/dist/*:$libraries" Names "$out"/dist/*.jar >"$out/names.txt"
 
 conformance/build.sh "$client" "$out"
 
