@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the Python library, and leaves its wheel, reference, public names and conformance drivers in target/sdk/python.
+# Checks the Python library, and leaves its wheel, reference and conformance drivers in target/sdk/python.
 # It needs Python 3.11 or later (PYTHON, or python3), git and the program kunci (KUNCI_BIN).
 # With BUILD_ONLY=1 it runs no test.
 set -euo pipefail
@@ -26,7 +26,6 @@ rm -rf "$out"/{dist,docs,project}
 "$tools/pip" --python "$out/project/bin/python" install --quiet --no-index "$out"/dist/*.whl
 
 "$tools/python" reference.py "$out/docs"
-"$tools/python" names.py >"$out/names.txt"
 
 for driver in driver driver-asyncio; do
     printf '#!/usr/bin/env bash\nexec %q -B -E %q\n' "$out/project/bin/python" "$here/conformance/${driver/-/_}.py" >"$out/$driver"

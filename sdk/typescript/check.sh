@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the library, and leaves its package, reference, public names and conformance driver in target/sdk/typescript.
+# Checks the library, and leaves its package, reference and conformance driver in target/sdk/typescript.
 # With BUILD_ONLY=1 it runs no test.
 set -euo pipefail
 
@@ -26,7 +26,6 @@ wait "$docs"
 ln -s "$sdk/node_modules" "$out/node_modules"
 echo '{ "private": true, "type": "module" }' | tee "$out/build/package.json" > "$out/project/package.json"
 npm install --offline --no-audit --no-fund --prefix "$out/project" "$out"/dist/*.tgz
-node "$out/build/dev/names.js" "$out/project/node_modules/kunci-client" > "$out/names.txt"
 cp -R "$out"/build/{conformance,examples} "$out/project"
 cat > "$out/driver" << 'END'
 #!/bin/sh

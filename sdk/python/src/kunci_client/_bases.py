@@ -1,7 +1,4 @@
-"""The members that the classes for threads and for asyncio share. Subclasses add those that wait.
-
-The underscores keep these bases out of the list of public names.
-"""
+"""The members that the classes for threads and asyncio share. Subclasses add those that wait."""
 
 from collections.abc import Iterable
 from typing import Generic, TypeVar, Unpack
