@@ -79,7 +79,7 @@ jobs:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           path: kunci
-          # The upgrades build earlier releases.
+          # The upgrades build the last release.
           fetch-depth: 0
           persist-credentials: false
       - uses: ./kunci/.github/actions/tools

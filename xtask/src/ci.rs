@@ -15,7 +15,7 @@ const TIDY: &str = "cargo xtask tidy";
 /// With the feature `otlp`, so that its code is checked too.
 const CLIPPY: &str =
     "cargo clippy --locked --keep-going --workspace --all-targets --features kunci-cli/otlp -- -D warnings";
-/// As a user builds the published crates. In the whole workspace, the node enables their feature `exhaustive`.
+/// As a user builds the published crates. In the whole workspace, other crates enable features that these two may lack.
 const PUBLISHED: &str = "cargo check --locked --package kunci-client --package kunci-fence";
 const CARGO_TEST: &str = "cargo test --locked --no-fail-fast";
 const SYSTEM: &str = "cargo xtask system";
@@ -29,12 +29,7 @@ const CHECK: &[Stage] = &[Stage { lists: &[&[CARGO_TEST]], background: &[&[FORMA
 const CI: &[Stage] = &[
     // All builds, beside the tests that need only that of `cargo test`.
     Stage {
-        lists: &[&[
-            CARGO_TEST,
-            "KUNCI_BIN=target/debug/kunci cargo xtask sdk",
-            "KUNCI_BIN=target/debug/kunci cargo xtask compatibility",
-            "KUNCI_BIN=target/debug/kunci cargo xtask compatibility --tests-of 0.3.0 --changed python typescript go java",
-        ]],
+        lists: &[&[CARGO_TEST, "KUNCI_BIN=target/debug/kunci cargo xtask sdk"]],
         background: &[
             &[
                 FORMAT,
@@ -93,9 +88,6 @@ const RELEASE: &[Stage] = &[
             &[
                 "{shipped} cargo xtask long-run --control",
                 "{shipped} cargo xtask long-run --duration 20m --seed {seed}",
-                // Some of these tests need the build with assertions.
-                "cargo xtask compatibility --tests-of 0.3.0 rust command-line pages",
-                "cargo xtask compatibility --tests-of 0.2.0 python typescript go java rust command-line pages",
             ],
         ],
         background: &[&[

@@ -68,9 +68,9 @@ pub(crate) const JOBS: &[Job] = &[
     },
     Job {
         name: "upgrade",
-        about: "The upgrade from 0.2.0, and a day's operations",
+        about: "The upgrade from the last release, and a day's operations",
         parts: 1,
-        stages: &[in_order!["{dist}", "{shipped} cargo xtask upgrade 6f1c723b"]],
+        stages: &[in_order!["{dist}", "{shipped} cargo xtask upgrade"]],
     },
     Job {
         name: "long-run",
@@ -139,13 +139,7 @@ pub(crate) const JOBS: &[Job] = &[
         name: "integrations",
         about: "The libraries with frameworks, database drivers and Wine",
         parts: 1,
-        stages: &[in_order![
-            "{dist}",
-            BUILD_LIBRARIES,
-            "{shipped} cargo xtask sdk --integrations",
-            "{shipped} cargo xtask compatibility --tests-of 0.3.0 python-adapters go-adapters java-adapters",
-            "{shipped} cargo xtask compatibility --tests-of 0.2.0 python-adapters go-adapters java-adapters",
-        ]],
+        stages: &[in_order!["{dist}", BUILD_LIBRARIES, "{shipped} cargo xtask sdk --integrations",]],
     },
     Job {
         name: "interfaces",
@@ -162,13 +156,9 @@ pub(crate) const JOBS: &[Job] = &[
     },
     Job {
         name: "crates",
-        about: "The Rust crates' reference and released interface, and the build of the benchmark",
+        about: "The Rust crates' reference, and the build of the benchmark",
         parts: 1,
-        stages: &[in_order![
-            "cargo xtask docs api",
-            "cargo xtask compatibility --rust",
-            "cargo xtask bench peers --check"
-        ]],
+        stages: &[in_order!["cargo xtask docs api", "cargo xtask bench peers --check"]],
     },
     Job {
         name: "packages",

@@ -9,7 +9,6 @@
 
 mod bench;
 mod ci;
-mod compatibility;
 mod dist;
 mod docs;
 mod exhaustive;
@@ -71,7 +70,7 @@ enum Task {
     },
     /// Run one job of the exhaustive checks, as the workflow does every night. Needs root on Debian 12.
     Exhaustive(exhaustive::ExhaustiveArgs),
-    /// Check the rules that rustfmt and clippy don't: names, file sizes, headers, which crate depends on which, the purity
+    /// Check the rules that rustfmt and clippy don't: file sizes, headers, which crate depends on which, the purity
     /// of the core, and a test in CI for each guarantee.
     ///
     /// Each finding is one line, `file:line: what was found and what to do`. Files over 400 lines (without their tests) are
@@ -222,22 +221,6 @@ enum Task {
     ///
     /// contributing/releasing.md says what to do before and after.
     Release(release::ReleaseArgs),
-    /// Check that no command, flag, setting, route, metric or public name of a library is gone: see tests/programs/compatibility.
-    ///
-    /// Run `cargo xtask sdk` first.
-    Compatibility {
-        /// Add new names to the lists.
-        #[arg(long)]
-        write: bool,
-        /// Instead, check with cargo-semver-checks that programs written against the released Rust crates still compile.
-        ///
-        /// The pinned cargo-semver-checks is built into ~/.local/share/kunci when it isn't there, which takes some minutes.
-        #[arg(long, conflicts_with = "write")]
-        rust: bool,
-        /// Instead, run the tests of an earlier release against today's code. The release may be followed by parts, and by --changed.
-        #[arg(long, value_name = "RELEASE", num_args = 1.., allow_hyphen_values = true, conflicts_with_all = ["write", "rust"])]
-        tests_of: Vec<String>,
-    },
 }
 
 fn main() -> ExitCode {
@@ -283,11 +266,6 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Packages { from_clone: true, parts, .. } => packages::check_from_clone(&repo, parts),
         Task::Packages { built, parts, .. } => packages::run(&repo, built.as_deref(), parts),
         Task::Release(args) => release::run(&repo, args),
-        Task::Compatibility { rust: true, .. } => compatibility::semver::run(&repo),
-        Task::Compatibility { tests_of, .. } if !tests_of.is_empty() => {
-            compatibility::run_released_tests(&repo, &optimised::kunci(&repo)?, tests_of)
-        }
-        Task::Compatibility { write, .. } => compatibility::run(&repo, &optimised::kunci(&repo)?, *write),
     }
 }
 

@@ -9,8 +9,8 @@ use anyhow::{Context, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The last release: its programs and data keep working.
-pub(crate) const BASELINE: &str = "a28e3bca534df1cc79c825d7f329c7ee96a3146c";
+/// The last release, from which the tests upgrade real nodes.
+pub(crate) const BASELINE: &str = "40f60409a722636bdc9b540812f82c8d0dc72785";
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 

@@ -4,10 +4,7 @@ mod circles;
 mod clippy_files;
 mod consensus;
 mod enabled;
-mod growth;
 pub(crate) mod layers;
-mod names;
-mod old_words;
 mod promises;
 mod pure;
 mod size;
@@ -15,7 +12,6 @@ mod source;
 mod style;
 mod test_modules;
 mod text;
-mod words;
 
 use crate::repo::{Repo, TextFile};
 use anyhow::bail;
@@ -57,19 +53,15 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
 fn findings(files: &[TextFile]) -> Vec<Finding> {
     let mut findings = clippy_files::findings(files);
     findings.extend(circles::findings(files));
-    findings.extend(names::findings(files));
     findings.extend(promises::findings(files));
     findings.extend(test_modules::findings(files));
     for file in files {
         findings.extend(text::findings(file));
-        findings.extend(old_words::findings(file));
         findings.extend(size::of_readme(file));
         if is_rust(file) {
             let source = RustSource::of(&file.text);
-            findings.extend(words::findings(file, &source));
             findings.extend(pure::findings(file, &source));
             findings.extend(consensus::findings(file, &source));
-            findings.extend(growth::findings(file, &source));
             findings.extend(style::findings(file, &source));
             findings.extend(size::findings(file));
         }

@@ -13,7 +13,7 @@ const ROLLING: &str = "a_rolling_upgrade_and_its_way_back";
 /// Which upgrade is tested.
 #[derive(clap::Args)]
 pub(crate) struct UpgradeArgs {
-    /// The tag of the earlier release, such as v0.2.0, or any other commit.
+    /// The tag or the commit to upgrade from. By default it is the last release.
     #[arg(value_name = "TAG", default_value = release::BASELINE)]
     from: String,
     /// Run only the rolling upgrade, without the day's operations.

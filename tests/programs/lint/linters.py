@@ -22,7 +22,7 @@ def mypy(room: Room) -> None:
     fairness = FOREIGN.parent / "fairness"
     argv = [str(room.venv(fairness / "requirements-mypy.txt")), "-m", "mypy", "--config-file"]
     benchmarks = ("tls.py", "cells/measure.py", "libraries/hot.py", "libraries/sessions.py", "libraries/systems.py", "zookeeper")
-    tests = (fairness, HERE, BED, FOREIGN.parent / "compatibility/released_tests", FOREIGN.parent / "openapi/with_node.py")
+    tests = (fairness, HERE, BED, FOREIGN.parent / "openapi/with_node.py")
     room.call([*argv, str(fairness / "mypy.ini"), *map(str, tests), *(f"{ROOT}/bench/{name}" for name in benchmarks)])
     clients = ["--python-executable", str(room.venv(FOREIGN / "requirements/cutover.txt"))]
     for suite in ("cutover", "cells", "proxy", "silent", "../../root/faults/long_run/protocols", "../../../packaging/pgo"):

@@ -8,6 +8,7 @@ mod callers;
 mod cells;
 mod cluster;
 mod command_line;
+mod commands;
 mod crash;
 mod death_watch;
 mod deploy;

@@ -1,5 +1,6 @@
 //! Runs every command against a node that accepts connections but doesn't answer.  Each must end.
 
+use crate::commands::{help, verbs};
 use crate::helpers::NOBODY;
 use kunci_harness::processes::{self, Ran, run};
 use std::io::{Read as _, Write as _};
@@ -40,21 +41,6 @@ impl Node {
 
 fn kunci(words: &[String]) -> Ran {
     run(processes::kunci(None, "").args(words))
-}
-
-fn help(verb: &[String]) -> String {
-    kunci(&[verb, &["--help".to_owned()]].concat()).stdout
-}
-
-/// All commands below this one that have no subcommands. They come from `--help`, so new commands are tested too.
-fn verbs(above: &[String]) -> Vec<Vec<String>> {
-    let help = help(above);
-    let listed = help.split("\n\n").filter(|section| section.starts_with("Commands")).flat_map(str::lines);
-    // The next line of a wrapped description is indented further.
-    let names = listed.filter(|line| line.starts_with("  ") && !line.starts_with("   "));
-    let names = names.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
-    let below: Vec<Vec<String>> = names.map(|name| [above, &[name.to_owned()]].concat()).collect();
-    if below.is_empty() { vec![above.to_vec()] } else { below.iter().flat_map(|verb| verbs(verb)).collect() }
 }
 
 /// The arguments that a command requires, with an example for each value.

@@ -2,12 +2,13 @@
 //!
 //! A [`Site`](super::site::Site) fails its test unless that has followed all the advice that the list gives it.
 
+use crate::commands::verbs;
 use kunci_harness::root;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 const LIST: &str = include_str!("advice.txt");
-const COMMANDS: &str = include_str!("../../../programs/compatibility/commands.txt");
 const ON_CALL: &str = include_str!("../../../../docs/on-call.md");
 /// The flags that advice may leave out: they name the cluster or choose the output, or the command asks for them.
 const IMPLIED: &str =
@@ -16,18 +17,23 @@ const IMPLIED: &str =
 const HELP: [&str; 5] =
     ["exec/help.rs", "command_line/overview.rs", "server/flags.rs", "setting/rows.rs", "http/backup.rs"];
 
+/// Every command, such as `kunci cells move`, and every group of commands, such as `kunci cells`.
+static COMMANDS: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
+    let with_groups = |verb: Vec<String>| (1..=verb.len()).map(move |words| verb[..words].join(" "));
+    verbs(&[]).into_iter().flat_map(with_groups).map(|words| format!("kunci {words}")).collect()
+});
+
 /// The commands in a text, each as its subcommands and flags, without values.
 pub(super) fn commands_in(text: &str) -> Vec<String> {
     let command = |(at, _)| {
         let line =
             text[at..].split(['`', '"', '\n', ';', '|']).next()?.split(". ").next()?.split(" -- ").next()?;
-        let is_named =
-            |name: &&str| name.contains(' ') && format!("{line} ").starts_with(&format!("{name} "));
-        let name = COMMANDS.lines().filter(is_named).max_by_key(|name| name.len())?;
+        let is_named = |name: &&String| format!("{line} ").starts_with(&format!("{name} "));
+        let name = COMMANDS.iter().filter(is_named).max_by_key(|name| name.len())?;
         let is_needed = |word: &&str| word.starts_with("--") && !IMPLIED.split(' ').any(|flag| flag == *word);
         let flags: BTreeSet<_> = line.split([' ', '=']).filter(is_needed).collect();
         let is_noun = text[..at].ends_with(" a ");
-        (!is_noun).then(|| flags.iter().fold(name.to_owned(), |command, flag| format!("{command} {flag}")))
+        (!is_noun).then(|| flags.iter().fold(name.clone(), |command, flag| format!("{command} {flag}")))
     };
     text.match_indices("kunci ").filter_map(command).collect()
 }
