@@ -85,26 +85,6 @@ def a_callback_wakes_a_greenlet_and_may_use_the_client(client: Client) -> None:
         until(log.getvalue)
 
 
-def a_returned_greenlet_keeps_the_lock(client: Client) -> None:
-    go_on = threading.Event()
-    client.lock("spawned")(lambda: green.spawn(lambda: green.spawn(go_on.wait)))()
-    assert client.try_acquire("spawned") is None
-    go_on.set()
-    until(lambda: client.status("spawned").holder is None)
-
-
-def a_greenlet_that_waits_for_its_own_lock_gets_it(client: Client) -> None:
-    locked, ran = client.lock("own"), threading.Event()
-    locked(lambda: green.spawn(locked(ran.set)))()
-    ran.wait()
-
-
-def a_killed_greenlet_leaves_its_lock_to_expire(client: Client) -> None:
-    logging.getLogger("kunci_client").addHandler(logging.StreamHandler(log := io.StringIO()))
-    client.lock("killed")(lambda: green.spawn(time.sleep, 3_600))().kill()
-    until(lambda: "'killed' isn't released" in log.getvalue())
-
-
 def a_forked_child_takes_its_own_locks(client: Client) -> None:
     with client.lock("parent") as lock:
         if (child := os.fork()) == 0:
@@ -122,9 +102,6 @@ with Client(ENDPOINT) as shared:
     a_waiting_greenlet_blocks_no_other(shared)
     renewals_go_on_while_no_greenlet_yields(shared)
     a_callback_wakes_a_greenlet_and_may_use_the_client(shared)
-    a_returned_greenlet_keeps_the_lock(shared)
-    a_greenlet_that_waits_for_its_own_lock_gets_it(shared)
-    a_killed_greenlet_leaves_its_lock_to_expire(shared)
     a_forked_child_takes_its_own_locks(shared)
 with Client(sys.argv[3], ca=sys.argv[4], access_token_file=sys.argv[5]) as secure:
     with secure.watch(KIND) as watch, secure.lock(f"{KIND}/{ORDER}"):

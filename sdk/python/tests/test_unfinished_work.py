@@ -6,14 +6,23 @@ import inspect
 import threading
 import time
 from collections.abc import AsyncGenerator, Callable, Generator
-from concurrent.futures import BrokenExecutor, Future, ThreadPoolExecutor, wait
+from concurrent.futures import BrokenExecutor, Future, ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from kunci_client import AsyncClient, Client, LockLost, Loss, current_lock, run_once
+from kunci_client import (
+    AsyncClient,
+    AsyncHeldLock,
+    Client,
+    HeldLock,
+    LockLost,
+    Loss,
+    current_lock,
+    run_once,
+)
 from kunci_client.testing import TestServer
 from readme import code_of, section
 from support import HOUR, LONG, forever, holder, on_loop, on_thread, python, until, until_waiters
@@ -112,17 +121,13 @@ async def test_a_closed_generator_releases_its_lock(kunci: TestServer) -> None:
     until(lambda: holder(kunci) is None)
 
 
-@pytest.mark.parametrize(
-    ("way", "collect"), [("decorator", list), ("once", tuple), ("election", dict.fromkeys)]
-)
-def test_returned_futures_keep_the_lock(kunci: TestServer, way: str, collect: Any) -> None:
-    futures: list[Future[None]] = [Future(), Future(), Future()]
+@pytest.mark.parametrize("way", WAYS)
+def test_a_returned_future_keeps_the_lock(kunci: TestServer, way: str) -> None:
+    future = Future[None]()
     with kunci.client() as client:
-        assert call_locked(way, client, lambda *_: collect(futures)) == collect(futures)
-        futures[0].set_result(None)
-        futures[2].set_exception(KeyError())
+        assert call_locked(way, client, lambda *_: future) is future
     assert holder(kunci)
-    futures[1].set_result(None)
+    future.set_result(None)
     until(lambda: holder(kunci) is None)
 
 
@@ -213,6 +218,7 @@ def test_a_job_that_has_returned_is_done_whatever_it_returns(
     with ThreadPoolExecutor() as pool:
         mapped = pool.map(abs, [-1])
     results = [Path().glob("*"), mapped, [failed], [resolved(1), failed, cancelled], [coroutine]]
+    results.append([Future()])
 
     async def as_async(result: object) -> object:
         return result
@@ -228,17 +234,16 @@ def test_a_job_that_has_returned_is_done_whatever_it_returns(
     coroutine.close()
 
 
-def test_a_generator_and_a_list_of_futures_each_cause_one_warning(kunci: TestServer) -> None:
+def test_a_returned_generator_causes_one_warning(kunci: TestServer) -> None:
     program = (
-        "import concurrent.futures as futures, pathlib, kunci_client\n"
+        "import pathlib, kunci_client\n"
         "job = kunci_client.run_once('r')(lambda result: result)\n"
         "for _ in range(3):\n"
-        "    job(pathlib.Path().glob('*')); job([futures.Future()])[0].set_result(None)\n"
+        "    job(pathlib.Path().glob('*'))\n"
     )
     with python(kunci, "-Werror", "-c", program) as process:
-        generator, collection = process.communicate(timeout=LONG)[1].splitlines()
-    assert "cover the generator" in generator
-    assert "is deprecated" in collection
+        (warning,) = process.communicate(timeout=LONG)[1].splitlines()
+    assert "cover the generator" in warning
 
 
 def finish_unnoticed(start: Callable[[Future[int]], Future[int]], go_on: threading.Event) -> None:
@@ -331,24 +336,15 @@ async def test_a_task_gets_its_own_lock_and_another_task_waits(kunci: TestServer
         await inner()
 
     @locked
-    async def start() -> tuple[asyncio.Task[None], ...]:
+    async def start() -> asyncio.Task[None]:
         others.append(asyncio.create_task(inner()))
-        return (asyncio.create_task(work()),)
+        return asyncio.create_task(work())
 
     others: list[asyncio.Task[None]] = []
-    (task,) = await start()
+    task = await start()
     await asyncio.to_thread(until_waiters, kunci, 1)
     go_on.set()
     await asyncio.gather(task, *others)
-
-
-def test_always_release_releases_what_would_be_left_to_expire(kunci: TestServer) -> None:
-    client = kunci.client(always_release=True)
-    with pytest.warns(RuntimeWarning, match="'r' was dropped, and so is released"):
-        assert client.try_acquire("r", ttl=HOUR) is not None
-    until(lambda: holder(kunci) is None)
-    call_locked("decorator", client, lambda: Future[None]()).cancel()
-    assert holder(kunci) is None
 
 
 @on_loop
@@ -376,24 +372,14 @@ def resolved(result: object) -> Future[object]:
     return future
 
 
-@pytest.mark.parametrize(
-    "wrap", [lambda it: wait([it], timeout=0), lambda it: {"jobs": [("id", it)]}, resolved]
-)
-def test_nested_futures_keep_the_lock(kunci: TestServer, wrap: Any) -> None:
+def test_a_future_that_is_the_result_of_a_future_keeps_the_lock(kunci: TestServer) -> None:
     outer, inner = Future[object](), Future[object]()
     with kunci.client() as client:
-        call_locked("once", client, lambda: wrap(outer))
-        outer.set_result(wrap(inner))
+        call_locked("once", client, lambda: resolved(outer))
+        outer.set_result(resolved(inner))
     assert holder(kunci)
     inner.set_result(outer)
     until(lambda: holder(kunci) is None)
-
-
-def test_the_search_of_an_endless_result_ends(kunci: TestServer) -> None:
-    endless: list[object] = []
-    endless += [endless] * 1_000
-    call_locked("decorator", kunci.client(), lambda: endless)
-    assert holder(kunci) is None
 
 
 @on_loop
@@ -440,17 +426,40 @@ def fail_after_a_timeout(future: Future[None]) -> None:
         fail_after_a_timeout,
     ],
 )
-def test_after_a_cancellation_or_timeout_the_lock_outlasts_the_other_futures_and_expires(
+def test_after_a_cancellation_or_timeout_the_lock_expires(
     kunci: TestServer, end: Callable[[object], object]
 ) -> None:
-    futures = [Future[None](), Future[None](), Future[None]()]
+    def start() -> Future[None]:
+        locks.append(current_lock())
+        return Future()
+
+    locks: list[HeldLock | AsyncHeldLock] = []
     with kunci.client() as client:
-        lock, *_ = call_locked("once", client, lambda: (current_lock(), *futures))
-        end(futures[0])
-        end(futures[2])
-        lock.check()
-        futures[1].set_result(None)
-    assert (lock.loss, holder(kunci)) == (Loss.DEADLINE, lock.owner)
+        end(call_locked("once", client, start))
+    assert (locks[0].loss, holder(kunci)) == (Loss.DEADLINE, locks[0].owner)
+
+
+@on_loop
+async def test_after_a_timeout_in_a_gather_the_lock_outlasts_the_other_children_and_expires(
+    kunci: TestServer,
+) -> None:
+    failing, working = asyncio.Future[None](), asyncio.Future[None]()
+
+    async def start() -> object:
+        locks.append(current_lock())
+        return asyncio.gather(working, failing)
+
+    locks: list[HeldLock | AsyncHeldLock] = []
+    async with kunci.async_client() as client:
+        gathered = await call_locked("once", client, start)
+        failing.set_exception(TimeoutError())
+        with pytest.raises(TimeoutError):
+            await gathered
+        # A status first looks at the futures of its resource.
+        await client.status("r")
+        locks[0].check()
+        working.set_result(None)
+    assert (locks[0].loss, holder(kunci)) == (Loss.DEADLINE, locks[0].owner)
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,6 @@ import {
   type AcquireOptions,
   afterOf,
   type ClientOptions,
-  checkFlag,
   hooksOf,
   type LeaseOptions,
   type ModeOptions,
@@ -58,7 +57,6 @@ export class Client implements AsyncDisposable {
   static async connect(options: ClientOptions & Abortable = {}): Promise<Client> {
     const settings = settingsOf(options);
     const hooks = hooksOf(options);
-    const alwaysReleases = checkFlag("alwaysRelease", options.alwaysRelease) ?? false;
     options.signal?.throwIfAborted();
     const clock = options.clock ?? systemClock;
     const api = new HttpApi(settings, () => engine.nodes());
@@ -66,7 +64,7 @@ export class Client implements AsyncDisposable {
       options.renewOn === "worker"
         ? new WorkerEngine({ settings, clockLead: bootClock.lead, testClock: options.clock?.memory }, clock)
         : new LoopEngine(settings, clock);
-    const core = new Core(engine, clock, settings.owner, hooks, alwaysReleases);
+    const core = new Core(engine, clock, settings.owner, hooks);
     try {
       await core.call(options.signal, (cancellation) =>
         cancellation.wait((resolve, reject) => void engine.connected().then(resolve, reject)),

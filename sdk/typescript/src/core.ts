@@ -18,18 +18,16 @@ export class Core implements HoldingContext {
   readonly clock: Clock;
   readonly owner: string;
   readonly hooks: Required<Hooks>;
-  readonly alwaysReleases: boolean;
   readonly #closed = new AbortController();
   readonly #calls = new Map<Cancellation, Promise<unknown>>();
   #heldCount = 0;
   #closing: Promise<void> | undefined;
 
-  constructor(engine: Engine, clock: Clock, owner: string, hooks: Required<Hooks>, alwaysReleases: boolean) {
+  constructor(engine: Engine, clock: Clock, owner: string, hooks: Required<Hooks>) {
     this.engine = engine;
     this.clock = clock;
     this.owner = owner;
     this.hooks = hooks;
-    this.alwaysReleases = alwaysReleases;
   }
 
   /** Runs a call that ends when `signal` aborts or the client is closed. */
@@ -106,7 +104,7 @@ export class Core implements HoldingContext {
     const report = (error?: unknown) => this.hooks.onAcquire(spec.resource, this.clock.now() - askedAt, error);
     try {
       return await this.call(signal, async (cancellation) => {
-        const holding = this.#handOut(await ask(cancellation), spec, cancellation, ifCancelled);
+        const holding = this.#handOut(await ask(cancellation), cancellation, ifCancelled);
         report();
         return holding;
       });
@@ -117,7 +115,7 @@ export class Core implements HoldingContext {
   }
 
   /** A lease that a repeat of the call can get is left when its caller has gone: the repeat may hold it already. */
-  #handOut(lease: KeptLease, spec: LockSpec, cancellation: Cancellation, ifCancelled: IfCancelled): Holding {
+  #handOut(lease: KeptLease, cancellation: Cancellation, ifCancelled: IfCancelled): Holding {
     try {
       cancellation.throwIfCancelled();
     } catch (reason) {
@@ -126,7 +124,7 @@ export class Core implements HoldingContext {
       throw reason;
     }
     this.#heldCount++;
-    return new Holding(this, lease, spec.lockDelayMs);
+    return new Holding(this, lease);
   }
 
   async #endCalls(): Promise<void> {

@@ -8,12 +8,9 @@ import type { Engine, KeptLease, LeaseNames } from "./engine/engine.js";
 import { hasKind, LockLostError, messageOf, warn } from "./errors.js";
 import type { Hooks } from "./hooks.js";
 import { isEnding, type LockState, type Loss, lossAt, remainingAt, stateAt } from "./lease/state.js";
-import { keepAlive, startTimer } from "./timers.js";
+import { keepAlive } from "./timers.js";
 import type { Transferred } from "./transferred.js";
 import type { Recipient } from "./wire/request.js";
-
-/** How often a lock that waits for its release reads the clock, which may leap. */
-const LOOK_EVERY_MS = 250;
 
 interface Reading {
   readonly state: LockState;
@@ -27,7 +24,6 @@ export interface HoldingContext {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly hooks: Required<Hooks>;
-  readonly alwaysReleases: boolean;
   /** A lock was released or lost. */
   lockEnded(): void;
 }
@@ -37,7 +33,6 @@ export class Holding {
   readonly #context: HoldingContext;
   readonly #lease: KeptLease;
   readonly #heldSince: number;
-  readonly #lockDelayMs: number;
   #loss: Loss | undefined;
   #isEndedInTime = false;
   #release: Promise<void> | undefined;
@@ -46,11 +41,10 @@ export class Holding {
   #controller: AbortController | undefined;
   #waiters: (() => void)[] | undefined;
 
-  constructor(context: HoldingContext, lease: KeptLease, lockDelayMs: number) {
+  constructor(context: HoldingContext, lease: KeptLease) {
     this.names = lease.names;
     this.#context = context;
     this.#lease = lease;
-    this.#lockDelayMs = lockDelayMs;
     this.#heldSince = context.clock.now();
     // The program's listeners run after the engine has done its step.
     lease.onChange = () => queueMicrotask(() => this.#changed());
@@ -62,11 +56,6 @@ export class Holding {
     const error = this.error();
     if (error) this.#controller.abort(error);
     return this.#controller.signal;
-  }
-
-  /** Whether a returned stream may keep the lock. */
-  get mayOutlastScope(): boolean {
-    return !this.#isEndedInTime && !this.#context.alwaysReleases;
   }
 
   /** Whether the program released or transferred the lock while it was still held. */
@@ -162,32 +151,6 @@ export class Holding {
       warn(`the lock on ${this.names.resource} ${result}: ${messageOf(error)}`);
     }
     return undefined;
-  }
-
-  /**
-   * Ends a scope whose work may go on, and tells that work to stop. A lease in a session can't expire alone, so it is
-   * released when its TTL and its lock-delay have passed.
-   */
-  letExpire(why: string): void {
-    if (this.read().loss) return;
-    const { resource, key, session, ttlMs } = this.names;
-    warn(`the lock on ${resource} is left to expire, because its work may go on: ${why}`);
-    if (session) {
-      this.interrupt(new LockLostError(resource, "released", "unknown"));
-      void this.afterIdle(ttlMs + this.#lockDelayMs).then(() => (this.read().loss ? undefined : this.leave()));
-    } else {
-      this.#context.engine.forget(key);
-      this.#end("released");
-    }
-  }
-
-  /** Resolves when the lock has ended, or `isBusy` has been false for `ms`. */
-  async afterIdle(ms: number, isBusy = () => false): Promise<void> {
-    const { clock } = this.#context;
-    for (let busyAt = clock.now(); !this.read().loss && clock.now() < busyAt + ms; ) {
-      await new Promise<void>((resolve) => startTimer(LOOK_EVERY_MS, resolve));
-      if (isBusy()) busyAt = clock.now();
-    }
   }
 
   #end(loss: Loss): void {

@@ -8,7 +8,6 @@ import type { HeldLock } from "./held-lock.js";
 import type { Holding } from "./holding.js";
 import { type Abortable, checkFlag, checkObject, LEASE_NAMES, type LeaseOptions, specOf } from "./options.js";
 import { runUnder } from "./scope.js";
-import { endUnusedStream } from "./streams-of-0-3.js";
 import { refuseGenerator } from "./unfinished.js";
 import { checkMs } from "./validate.js";
 
@@ -81,9 +80,7 @@ export function lockedJob<T, Arguments extends unknown[]>(
   const closeMs = checkMs("atLeastMs", atLeastMs);
   const spec = specOf(resource, lease, "");
   checkFlag("failIfBusy", failIfBusy);
-  let last: Holding | undefined;
   return async (...values) => {
-    await endUnusedStream(last);
     const core = Client.coreOf(client ?? (await connectShared()));
     const trySpec = { ...spec, owner: lease.owner ?? core.owner, wait: "try" } as const;
     const holding = await acquire(core, trySpec, closeMs, signal).catch((error: unknown) => {
@@ -91,7 +88,6 @@ export function lockedJob<T, Arguments extends unknown[]>(
       throw error;
     });
     if (!holding) return { ran: false };
-    last = holding;
     return { ran: true, value: await runUnder(holding, signal, (lock) => job(lock, ...values), closeMs) };
   };
 }

@@ -2,7 +2,6 @@
 
 import { hostname } from "node:os";
 import { CLOCK_STEP_MS } from "./clock.js";
-import { DEPRECATED_CLIENT_NAMES, type DeprecatedClientOptions, deprecatedRetryTimeoutMs } from "./deprecated.js";
 import type { LockSpec, Settings } from "./engine/engine.js";
 import { invalid } from "./errors.js";
 import { guardOfAncestor } from "./guardian.js";
@@ -35,7 +34,7 @@ import type { Mode, Recipient } from "./wire/request.js";
  * | {@link certificate} and {@link key} | `KUNCI_CERT_FILE` and `KUNCI_KEY_FILE`, if neither option is set |
  * | {@link accessTokenFile} or {@link accessToken} | `KUNCI_ACCESS_TOKEN_FILE`, or else `KUNCI_ACCESS_TOKEN` |
  */
-export interface ClientOptions extends DeprecatedClientOptions {
+export interface ClientOptions {
   /**
    * The addresses of the cluster's nodes, each as `host:port`: an array, or one string with commas. One is enough to
    * find the leader; with several, the client keeps working when a node fails. The default is the environment variable
@@ -119,10 +118,7 @@ export interface LeaseOptions {
   readonly lockDelayMs?: number | undefined;
   /** The name under which others see the lock: 1 to 128 bytes. The default is the client's owner. */
   readonly owner?: string | undefined;
-  /**
-   * Text that everybody who may read the lock sees in its status: at most 1,024 bytes of UTF-8. A node that is too old
-   * for it refuses the acquire as `invalid`.
-   */
+  /** Text that everybody who may read the lock sees in its status: at most 1,024 bytes of UTF-8. */
   readonly metadata?: string | undefined;
 }
 
@@ -196,7 +192,7 @@ const PERMITS_MAX = 1_000_000;
 /** The compiler checks that such a table has every option. */
 type Names<Options> = Record<keyof Options, true>;
 
-const CLIENT_NAMES: Names<Omit<ClientOptions, keyof DeprecatedClientOptions> & Abortable> = {
+const CLIENT_NAMES: Names<ClientOptions & Abortable> = {
   endpoints: true,
   owner: true,
   retryTimeoutMs: true,
@@ -239,7 +235,7 @@ export function settingsOf(options: ClientOptions): Settings {
   if (typeof options !== "object" || Array.isArray(options)) {
     throw invalid('the options of the client are no object: expected { endpoints: "host:port" }');
   }
-  checkObject("the client", options, { ...CLIENT_NAMES, ...DEPRECATED_CLIENT_NAMES }, CLIENT_NAMES);
+  checkObject("the client", options, CLIENT_NAMES);
   if (options.clock != null && typeof options.clock.now !== "function") throw invalid("clock is no TestClock");
   const { renewOn = "loop" } = options;
   const security = securityOf(options);
@@ -251,10 +247,7 @@ export function settingsOf(options: ClientOptions): Settings {
       security.tls !== undefined,
     ),
     owner: checkName("the owner", options.owner ?? defaultOwner(), LABEL_BYTES_MAX),
-    retryTimeoutMs: checkMs(
-      "retryTimeoutMs",
-      options.retryTimeoutMs ?? deprecatedRetryTimeoutMs(options) ?? RETRY_TIMEOUT_MS_DEFAULT,
-    ),
+    retryTimeoutMs: checkMs("retryTimeoutMs", options.retryTimeoutMs ?? RETRY_TIMEOUT_MS_DEFAULT),
     outageMs: checkMs("throughOutagesMs", options.throughOutagesMs ?? 0),
     allowsBestEffort: bestEffortOf(options),
     usesSessions: checkFlag("sessions", options.sessions) ?? guard !== undefined,

@@ -4,7 +4,6 @@ import { onAbort } from "./cancellation.js";
 import { LockLostError } from "./errors.js";
 import { HeldLock } from "./held-lock.js";
 import type { Holding } from "./holding.js";
-import { holdForStream } from "./streams-of-0-3.js";
 import { keepAlive } from "./timers.js";
 import { refuseGenerator, warnIfLazy } from "./unfinished.js";
 
@@ -18,7 +17,6 @@ export async function runUnder<T>(
   const stopListening = onAbort(signal, (reason) => holding.interrupt(reason));
   let value: T;
   let closeMs = 0;
-  let isStreaming = false;
   let lostAtRelease: LockLostError | undefined;
   try {
     signal?.throwIfAborted();
@@ -27,18 +25,13 @@ export async function runUnder<T>(
     if (typeof result !== "function") refuseGenerator(result);
     value = await keepAlive(result);
     warnIfLazy(value, holding.names.resource);
-    isStreaming = holding.mayOutlastScope && holdForStream(holding, value, closeMsAfterSuccess);
     throwIfLost(holding);
     closeMs = closeMsAfterSuccess;
   } catch (error) {
     throw unwrap(error, holding.signal);
   } finally {
-    if (isStreaming) {
-      onAbort(holding.signal, stopListening);
-    } else {
-      stopListening();
-      lostAtRelease = await holding.leave(closeMs);
-    }
+    stopListening();
+    lostAtRelease = await holding.leave(closeMs);
   }
   if (lostAtRelease) throw new LockLostError(lostAtRelease.resource, lostAtRelease.reason, "unknown");
   return value;

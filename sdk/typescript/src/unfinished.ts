@@ -20,12 +20,12 @@ export function warnIfLazy(result: unknown, resource: string): void {
   }
 }
 
-export function warnOnce(message: string): void {
+function warnOnce(message: string): void {
   if (warned.size < WARNINGS_MAX && warned.size < warned.add(message).size) warn(message);
 }
 
 /** `in` comes first, because the proxy of a remote object makes up a method for any name. */
-export function hasMethods(value: unknown, ...names: string[]): boolean {
+function hasMethods(value: unknown, ...names: string[]): boolean {
   if (typeof value !== "object" || value === null) return false;
   return names.every((name) => name in value && typeof Reflect.get(value, name) === "function");
 }

@@ -14,9 +14,8 @@ from ._engine.give_up import let_expire
 from ._engine.job import Job, ReleaseJob
 from ._engine.lease import GIVEN_BACK, PASSED_ON, End, Lease
 from ._errors import Certainty, Invalid, KunciError, LockInDoubt, LockLost, LockUncertain
-from ._futures import FUTURES, outcomes_in
+from ._futures import is_future, outcomes_of
 from ._log import alert, alert_once, warn
-from ._results_of_0_3 import DEPRECATED
 from ._state import Loss, State
 from ._work import Work
 
@@ -134,32 +133,27 @@ class Holding:
         elif end is None and not sys.is_finalizing():
             self._let_expire("the program has dropped it", warn)
             # Python hides a `ResourceWarning`, and the program may be working without its lock.
-            then = "is released" if self._lease.engine.always_releases else "will expire"
-            message = f"the lock on {self.resource!r} was dropped, and so {then}: use `with`"
+            message = f"the lock on {self.resource!r} was dropped, and so will expire: use `with`"
             warnings.warn(message, RuntimeWarning, stacklevel=2)
 
     def _let_expire(self, why: str, tell: Callable[..., None] = alert) -> None:
         """Ends the lock without a release, because its work may go on. Safe in a finalizer."""
         lease, self._is_left_to_expire = self._lease, True
-        if lease.engine.always_releases:
-            lease.end(GIVEN_BACK)
-            ReleaseJob(lease, 0).abandon()
-        elif lease.ending() is None:
+        if lease.ending() is None:
             lease.end(End(Loss.DEADLINE))
             tell("the lock on %r isn't released, and will expire, because %s", self.resource, why)
             lease.engine.reactor.post(partial(let_expire, lease))
 
     def _keep_for(self, result: object, *, is_plain: bool = False) -> None:
         """Has the lock outlast its block if its function's result is an unfinished future."""
-        outcomes, is_future = outcomes_in(result), issubclass(type(result), FUTURES)
-        # A future's failure counts whether it comes just before the function's end or just after.
-        has_failed = is_future and (outcome := outcomes[result]) and outcome[1] is not None
-        if has_failed or None in outcomes.values():
-            # A further call of a plain function would block the event loop that its task needs.
-            blocks = is_plain and any(isinstance(each, asyncio.Future) for each in outcomes)
-            self._work = Work(self, list(outcomes), asyncio._get_running_loop() if blocks else None)
-            if not is_future:
-                alert_once(DEPRECATED, self.resource)
+        if is_future(result):
+            outcomes = outcomes_of(result)
+            # A failure counts whether it comes just before the function's end or just after.
+            has_failed = (outcome := outcomes[result]) and outcome[1] is not None
+            if has_failed or None in outcomes.values():
+                # A further call of a plain function would block the event loop that its task needs.
+                blocks = is_plain and any(isinstance(each, asyncio.Future) for each in outcomes)
+                self._work = Work(self, result, asyncio._get_running_loop() if blocks else None)
         elif type(result) in (GeneratorType, AsyncGeneratorType):
             message = "the lock on %r doesn't cover the generator that its function has returned"
             alert_once(message, self.resource)

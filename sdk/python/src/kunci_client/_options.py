@@ -11,7 +11,6 @@ from typing import Literal, NamedTuple, TypeAlias, TypedDict, cast
 from . import _environment as environment
 from ._clock import MS, SECOND, system_clock
 from ._credentials import AccessToken, File, Tls
-from ._deprecated import _DeprecatedClientOptions, retry_timeout_key
 from ._errors import Invalid
 from ._guardian import find_guard
 from ._hooks import Hooks
@@ -38,8 +37,7 @@ _PERMITS_MAX = 1_000_000
 _FILE_CONTENT = re.compile(r"-----BEGIN|^\s*kunci_[0-9a-f]{16}_")
 
 
-# Before Python 3.12, pdoc finds inherited keys only if the last base is `TypedDict`.
-class ClientOptions(_DeprecatedClientOptions, TypedDict, total=False):
+class ClientOptions(TypedDict, total=False):
     """The keyword arguments of `Client` and `AsyncClient`.
 
     A client without endpoints takes each option that is missing or `None` from the environment. A
@@ -67,9 +65,6 @@ class ClientOptions(_DeprecatedClientOptions, TypedDict, total=False):
     """Whether locks with the same `ttl` and `renew_every` share a session, which one request
     renews. They become uncertain and lost together, and their `queue_length` stays 0. A lock with
     a `request_id` and an adopted one are renewed singly. Default: only under `kunci guard`."""
-    always_release: bool
-    """Whether to release a lock even if its work may go on: when the program drops the lock, or a
-    returned future is cancelled or times out. Default: such a lock is left to expire."""
     discover: bool
     """Whether to connect also to the members that the cluster names. Default: `True`."""
     ca: str | os.PathLike[str] | None
@@ -98,7 +93,7 @@ class LockOptions(TypedDict, total=False):
     """The owner of this lock: 1 to 128 bytes. Default: the client's owner."""
     metadata: str | None
     """Text for everybody who may read the lock, such as a leader's address: up to 1,024 bytes of
-    UTF-8. See `Holder.metadata`. A node that is too old for it answers `invalid`."""
+    UTF-8. See `Holder.metadata`."""
     lock_delay: Duration
     """How long the lease still blocks others after it expires or is force-released. Default: 0."""
     renew_every: Duration | None
@@ -123,10 +118,9 @@ class Settings:
         options = cast(ClientOptions, {**options, **environment.read(variables)})
         self.addresses = _addresses(endpoints, has_tls=options.get("ca") is not None)
         self.owner = _optional_id("the owner", options.get("owner"))
-        key = retry_timeout_key(options)
-        self.retry_timeout = nanoseconds(key, options.get(key, _RETRY_TIMEOUT_DEFAULT)) / SECOND
+        retry_timeout = options.get("retry_timeout", _RETRY_TIMEOUT_DEFAULT)
+        self.retry_timeout = nanoseconds("retry_timeout", retry_timeout) / SECOND
         self.best_effort = _switch("best_effort", options.get("best_effort", False))
-        self.always_release = _switch("always_release", options.get("always_release", False))
         self.discover = _switch("discover", options.get("discover", True))
         self.guard = find_guard()
         sessions = options.get("sessions")

@@ -17,7 +17,7 @@ from ._engine.engine import Engine
 from ._engine.give_up import give_back
 from ._engine.lease import GIVEN_BACK
 from ._engine.reactor import Reactor
-from ._futures import may_have_left_work, outcomes_in, runners, when_done
+from ._futures import AnyFuture, may_have_left_work, outcomes_of, runners, when_done
 from ._log import alert, alert_once
 
 if TYPE_CHECKING:
@@ -32,10 +32,10 @@ _waits: dict[object, tuple[Engine, set[str], set[int]]] = {}
 
 
 class Work:
-    """The futures for which a lock outlasts its function. Any thread may look at them."""
+    """The future for which a lock outlasts its function. Any thread may look at it."""
 
-    def __init__(self, lock: "Holding", futures: list[Any], loop: object) -> None:
-        self._lock, self._lease, self.futures, self._loop = lock, lock._lease, futures, loop
+    def __init__(self, lock: "Holding", future: AnyFuture, loop: object) -> None:
+        self._lock, self._lease, self.future, self._loop = lock, lock._lease, future, loop
         self._groups = [_works.setdefault(name, set()) for name in lock.resources]
         self._is_released = asyncio.Event()
         self._has_ended = self._is_releasing = False
@@ -51,24 +51,24 @@ class Work:
         if (future := self._look()) is not None:
             when_done(future, self._follow)
 
-    def _look(self) -> Any:
+    def _look(self) -> AnyFuture | None:
         """Returns an unfinished future, or else ends the lock."""
         if self._has_ended:
             return None
-        self.futures = list(outcomes := outcomes_in(self.futures))
+        outcomes = outcomes_of(self.future)
         if unfinished := [future for future, outcome in outcomes.items() if not outcome]:
             return unfinished[-1]
         errors = [it[1] for it in outcomes.values() if it and it[1] is not None]
         if loss := self._lease.loss():
             alert("the lock on %r was lost (%s) under its future", self._lease.resource, loss)
-        if any(map(may_have_left_work, errors)) and not self._lease.engine.always_releases:
+        if any(map(may_have_left_work, errors)):
             self._lock._let_expire("its future was cancelled or timed out, and its work may go on")
         self._end(0 if errors or loss else self._lock._block_closes_for)
         return None
 
     def _give_way(self, *only: object) -> None:
         """Releases the lock if a future, or the event loop that it needs, waits for the lock."""
-        needed, lease = set(map(id, (*self.futures, self._loop))), self._lease
+        needed, lease = set(map(id, (*outcomes_of(self.future), self._loop))), self._lease
         for engine, resources, waiting in map(_waits.__getitem__, only or _waits):
             if engine is lease.engine and waiting & needed and resources & set(lease.resources):
                 message = "the lock on %r is released early, because its own future waits for it"

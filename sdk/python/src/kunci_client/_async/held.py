@@ -14,7 +14,7 @@ from .._engine.job import AcquireJob, TransferJob
 from .._engine.lease import PASSED_ON
 from .._engine.reactor import call_on
 from .._errors import Certainty, KunciError
-from .._futures import outcomes_in
+from .._futures import outcomes_of
 from .._held import BaseFlag
 from .._notices import LoopNotice, TaskNotice, stand_by_for
 from .._options import Duration, nanoseconds, recipient
@@ -107,7 +107,7 @@ class AsyncHeldLock(_BaseLock[AsyncFlag]):
         def cancel(_: Loss) -> None:
             if lease.ending() is not PASSED_ON and (work := reference()):
                 # A future that is done by now may have a task as its result.
-                for future in outcomes_in(work.futures):
+                for future in outcomes_of(work.future):
                     if isinstance(future, asyncio.Task):
                         call_on(future.get_loop(), future.cancel)
 

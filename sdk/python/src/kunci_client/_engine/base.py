@@ -19,7 +19,6 @@ class BaseEngine(ABC):
     def __init__(self, settings: Settings) -> None:
         self.owner = settings.owner or _default_owner()
         self.clock, self.retry_timeout = settings.clock, settings.retry_timeout
-        self.always_releases = settings.always_release
         self.is_closed = False
         self._requests: set[asyncio.Task[Any]] = set()
         self._chores: set[asyncio.Task[Any]] = set()
