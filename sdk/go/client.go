@@ -39,11 +39,11 @@ func Connect(ctx context.Context, config Config) (*Client, error) { return Conne
 func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Client, error) {
 	guard := findGuard()
 	o := clientOptions{sessions: guard != "", discover: true}
-	for _, set := range append(config.deprecatedOptions(), opts...) {
+	for _, set := range opts {
 		set(&o)
 	}
 	connections, err := config.complete()
-	if err := cmp.Or(err, checkRetryTimeout("retry timeout", o.retryTimeout)); err != nil {
+	if err := cmp.Or(err, checkRetryTimeout(o.retryTimeout)); err != nil {
 		return nil, invalid(err)
 	}
 	if ctx.Err() != nil {

@@ -124,6 +124,13 @@ func TestARetryTimeoutWithoutAUnitIsRefusedAndOneNanosecondMeansNoRetries(t *tes
 	equal(t, len(node.got("A")), 1)
 }
 
+func TestTheErrorOfAnUnavailableClusterNamesTheRetryTimeout(t *testing.T) {
+	t.Parallel()
+	node := startNode(t, script{"A": "E A KEY code=no_leader applied=no TAG\n"})
+	client := node.client(kunci.Config{}, kunci.RetryTimeout(2*time.Millisecond))
+	says(t, errOf(client.Acquire(background, "r")), "within 2ms")
+}
+
 func TestTheNodeRefusesNamesThatAreNotInNFC(t *testing.T) {
 	t.Parallel()
 	client := kuncitest.Start(t).Client()

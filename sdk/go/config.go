@@ -47,9 +47,6 @@ type Config struct {
 	// process id.
 	Owner string
 
-	// Deprecated: Use [RetryTimeout], which overrides this field.
-	Patience time.Duration
-
 	// BestEffort lets the client take locks on a cluster without a quorum, where a lock may get two
 	// holders when a node dies or the network splits. By default an acquire there fails with ErrRefused
 	// and the code "best_effort".
@@ -77,7 +74,6 @@ type Config struct {
 // A ClientOption is a setting of a [Client] for [ConnectWith].
 type ClientOption func(*clientOptions)
 
-// clientOptions aren't fields of Config, because a new field would break its unkeyed literals.
 type clientOptions struct {
 	sessions, discover bool
 	hooks              Hooks
@@ -89,11 +85,11 @@ type clientOptions struct {
 // fails this long after its wait, or 5 s after it if that is later.
 func RetryTimeout(d time.Duration) ClientOption { return func(o *clientOptions) { o.retryTimeout = d } }
 
-func checkRetryTimeout(what string, d time.Duration) error {
+func checkRetryTimeout(d time.Duration) error {
 	if d == time.Nanosecond {
 		return nil
 	}
-	return checkTime(what, d)
+	return checkTime("retry timeout", d)
 }
 
 // Sessions sets whether locks belong to sessions. The client then begins one session for each [TTL] and [RenewEvery]
@@ -133,7 +129,7 @@ func (c *Config) complete() (config links.Config, err error) {
 	if c.Clock == nil {
 		c.Clock = SystemClock()
 	}
-	if err := cmp.Or(wire.CheckID("owner", c.Owner), c.checkDeprecated()); err != nil {
+	if err := wire.CheckID("owner", c.Owner); err != nil {
 		return config, err
 	}
 	from, err := c.readEnvironment()

@@ -15,6 +15,7 @@ import java.util.concurrent.locks.Lock;
 import java.util.stream.Stream;
 import kunci.client.Client;
 import kunci.client.Hooks;
+import kunci.client.KunciException;
 import kunci.client.ThreadLocks;
 import kunci.client.junit.TestServer;
 import kunci.client.shedlock.KunciLockProvider;
@@ -103,6 +104,16 @@ class StarterTest extends WithProcesses {
       assertEquals("shop PT9M", holder.owner() + " " + holder.remaining());
       assertEquals("jobs/job PT8M", context.getBean(Job.class).describeLock(kunci.client()));
       assertThrows(IllegalStateException.class, KunciLockProvider::currentLock);
+    }
+  }
+
+  @Test
+  void aPropertySetsTheRetryTimeout() {
+    try (var context = run(Plain.class, "kunci.client.retry-timeout=7ms")) {
+      kunci.noLeader(Duration.ofMinutes(1));
+      Client client = context.getBean(Client.class);
+      String message = assertThrows(KunciException.class, client.lock("r")::acquire).getMessage();
+      assertTrue(message.contains("within 7"), message);
     }
   }
 

@@ -266,16 +266,6 @@ public final class Client implements AutoCloseable {
     }
 
     /**
-     * Sets the retry timeout.
-     *
-     * @deprecated Use {@link #retryTimeout}.
-     */
-    @Deprecated
-    public Builder patience(Duration retryTimeout) {
-      return retryTimeout(retryTimeout);
-    }
-
-    /**
      * Lets the client take locks on a cluster without a quorum, where a lock may get two holders
      * when a node dies or the network splits. By default an acquire there fails with {@link
      * ErrorKind#REFUSED} and the code {@code best_effort}.

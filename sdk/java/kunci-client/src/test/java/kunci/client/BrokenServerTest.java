@@ -43,6 +43,16 @@ class BrokenServerTest {
   }
 
   @Test
+  void theErrorOfAnUnavailableClusterNamesTheRetryTimeout() throws IOException {
+    try (FakeNode node = FakeNode.answering("A", "E A r code=no_leader applied=no");
+        Client client =
+            Client.builder().retryTimeout(Duration.ofMillis(7)).connect(node.endpoint())) {
+      String message = assertThrows(KunciException.class, client.lock("r")::acquire).getMessage();
+      assertTrue(message.contains("within " + Nanos.text(7 * Nanos.MILLI)), message);
+    }
+  }
+
+  @Test
   void anUnreadableGrantIsCancelledAndItsLeaseIdIsNotShown() throws IOException {
     try (FakeNode node =
         FakeNode.answering("A", "A A r token=9007199254740992 ttl_ms=5 lease=" + LEASE)) {

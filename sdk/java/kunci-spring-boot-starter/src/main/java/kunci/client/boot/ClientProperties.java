@@ -25,7 +25,6 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param discover Whether to connect to the cluster's other members too.
  * @param alwaysRelease Whether to release a lock after a timeout or a cancellation too.
  * @param retryTimeout How long an acquire is retried while the cluster is unavailable.
- * @param patience Deprecated: use retry-timeout, which overrides it.
  */
 record ClientProperties(
     @DefaultValue List<String> endpoints,
@@ -39,8 +38,7 @@ record ClientProperties(
     Boolean sessions,
     Boolean discover,
     Boolean alwaysRelease,
-    Duration retryTimeout,
-    Duration patience) {
+    Duration retryTimeout) {
   Client.Builder builder() {
     if (given(certFile).isPresent() != given(keyFile).isPresent()) {
       throw new IllegalArgumentException(
@@ -56,7 +54,7 @@ record ClientProperties(
     given(sessions).ifPresent(builder::sessions);
     given(discover).ifPresent(builder::discover);
     given(alwaysRelease).ifPresent(builder::alwaysRelease);
-    given(retryTimeout).or(() -> given(patience)).ifPresent(builder::retryTimeout);
+    given(retryTimeout).ifPresent(builder::retryTimeout);
     return builder;
   }
 
