@@ -1,7 +1,6 @@
 package example;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -198,17 +197,6 @@ class AsynchronousTasksTest {
     assertEquals(10, observer.status("shedlock/job").lockDelay().plusSeconds(30).toMinutes());
   }
 
-  @Test
-  void withAlwaysReleaseAMethodThatFailsByATimeoutIsReleased() {
-    try (var context = run(Tasks.class, "--kunci.client.always-release=true")) {
-      Tasks tasks = context.getBean(Tasks.class);
-      assertThrows(
-          CompletionException.class,
-          () -> tasks.joining(CompletableFuture.failedFuture(new TimeoutException())));
-    }
-    assertFalse(observer.status("shedlock/job").isHeld());
-  }
-
   private void assertHeldUntil(CompletableFuture<Void> work) throws InterruptedException {
     assertTrue(observer.status("shedlock/job").isHeld());
     work.complete(null);
@@ -218,13 +206,8 @@ class AsynchronousTasksTest {
   }
 
   private ConfigurableApplicationContext run(Class<?> tasks) {
-    return run(tasks, "--kunci.client.always-release=false");
-  }
-
-  private ConfigurableApplicationContext run(Class<?> tasks, String property) {
     return new SpringApplication(Application.class, tasks)
         .run(
-            property,
             "--kunci.client.endpoints=" + kunci.endpoint(),
             "--spring.lifecycle.timeout-per-shutdown-phase=100ms");
   }

@@ -236,7 +236,6 @@ public final class Client implements AutoCloseable {
     private Optional<Boolean> bestEffort = Optional.empty();
     private Optional<Boolean> sessions = Optional.empty();
     private boolean discover = true;
-    private boolean alwaysRelease;
     private Path ca;
     private Path certificate;
     private Path key;
@@ -285,15 +284,6 @@ public final class Client implements AutoCloseable {
      */
     public Builder sessions(boolean isOn) {
       this.sessions = Optional.of(isOn);
-      return this;
-    }
-
-    /**
-     * Sets whether to release a lock even if its body or future ends by a timeout or a
-     * cancellation, after which its work may go on. By default such a lease is left to expire.
-     */
-    public Builder alwaysRelease(boolean isOn) {
-      this.alwaysRelease = isOn;
       return this;
     }
 
@@ -392,9 +382,7 @@ public final class Client implements AutoCloseable {
      * @throws KunciException when an option is invalid
      */
     public Client build(String... endpoints) {
-      Core core = Core.start(settings(System.getenv(), endpoints));
-      core.alwaysReleases = alwaysRelease;
-      return new Client(core);
+      return new Client(Core.start(settings(System.getenv(), endpoints)));
     }
 
     Core.Settings settings(Map<String, String> variables, String... endpoints) {

@@ -40,9 +40,6 @@ final class Core {
   final Cells cells;
   final HookCalls hooks;
 
-  /** See {@link Client.Builder#alwaysRelease}, which sets it before the first request. */
-  volatile boolean alwaysReleases;
-
   /** The open watches, which a close ends. Any thread may change the set. */
   final Set<Watch> watches = ConcurrentHashMap.newKeySet();
 

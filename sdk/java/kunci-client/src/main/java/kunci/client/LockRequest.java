@@ -184,8 +184,8 @@ public final class LockRequest {
    * returns it at once, and the lock is held until it completes. That work has to call {@link
    * HeldLock#check} itself. A cancellation or a {@code TimeoutException} doesn't prove that the
    * work has ended, so then the lock counts as lost, and its lease is left to expire with its
-   * lock-delay. That also applies to the causes of a failure, and to what the body throws; see
-   * {@link Client.Builder#alwaysRelease}. A future's result doesn't show a loss.
+   * lock-delay. That also applies to the causes of a failure, and to what the body throws. A
+   * future's result doesn't show a loss.
    *
    * <p>A returned stream of up to a million elements is evaluated under the lock. A longer one is
    * {@link ErrorKind#INVALID}. The lock doesn't cover a reactive type such as {@code Mono}.

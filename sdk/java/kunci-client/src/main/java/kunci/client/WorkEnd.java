@@ -122,7 +122,7 @@ final class WorkEnd {
     try {
       Future<?> next = next(awaited);
       if (next == null) {
-        end.accept(isProven || lock.core.alwaysReleases);
+        end.accept(isProven);
       }
       return next;
     } finally {

@@ -3,8 +3,6 @@ package kunci.client.junit;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
-import static org.junit.jupiter.api.Assertions.assertThrows;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
 import java.util.List;
@@ -97,23 +95,6 @@ class ReturnedFutureTest extends WithServer {
   @Test
   void completedFuturesInAListAreOnlyValues() throws Exception {
     request.call(lock -> List.of(CompletableFuture.failedFuture(new TimeoutException())));
-    assertFalse(isHeld());
-  }
-
-  @Test
-  void withAlwaysReleaseATimeoutOrACancellationFreesTheLock() throws Exception {
-    var eager = kunci.client(options -> options.alwaysRelease(true)).lock("r").ttl(HOUR);
-    assertThrows(
-        TimeoutException.class,
-        () ->
-            eager.run(
-                lock -> {
-                  throw new TimeoutException();
-                }));
-    assertFalse(isHeld());
-    var work = eager.call(lock -> new CompletableFuture<Void>());
-    assertTrue(isHeld());
-    work.cancel(true);
     assertFalse(isHeld());
   }
 }

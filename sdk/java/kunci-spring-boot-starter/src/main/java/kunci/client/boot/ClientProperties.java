@@ -23,7 +23,6 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param bestEffort Whether to take locks on a cluster that may grant one twice.
  * @param sessions Whether one request renews many locks.
  * @param discover Whether to connect to the cluster's other members too.
- * @param alwaysRelease Whether to release a lock after a timeout or a cancellation too.
  * @param retryTimeout How long an acquire is retried while the cluster is unavailable.
  */
 record ClientProperties(
@@ -37,7 +36,6 @@ record ClientProperties(
     Boolean bestEffort,
     Boolean sessions,
     Boolean discover,
-    Boolean alwaysRelease,
     Duration retryTimeout) {
   Client.Builder builder() {
     if (given(certFile).isPresent() != given(keyFile).isPresent()) {
@@ -53,7 +51,6 @@ record ClientProperties(
     given(bestEffort).ifPresent(builder::bestEffort);
     given(sessions).ifPresent(builder::sessions);
     given(discover).ifPresent(builder::discover);
-    given(alwaysRelease).ifPresent(builder::alwaysRelease);
     given(retryTimeout).ifPresent(builder::retryTimeout);
     return builder;
   }

@@ -26,9 +26,9 @@ import org.springframework.context.annotation.Role;
  * <p><b>A {@link Client}</b>, which connects at its first request and uses your {@link Hooks} bean.
  * Under {@code kunci.client}, the properties {@code endpoints}, {@code owner}, {@code ca-file},
  * {@code cert-file}, {@code key-file}, {@code access-token-file}, {@code access-token}, {@code
- * best-effort}, {@code sessions}, {@code discover}, {@code always-release} and {@code
- * retry-timeout} set the options of {@link Client.Builder}. Without {@code endpoints}, {@linkplain
- * Client.Builder#connect the environment} fills in the rest.
+ * best-effort}, {@code sessions}, {@code discover} and {@code retry-timeout} set the options of
+ * {@link Client.Builder}. Without {@code endpoints}, {@linkplain Client.Builder#connect the
+ * environment} fills in the rest.
  *
  * <p><b>{@link ThreadLocks}</b>, with {@code kunci.locks.prefix} (empty) and {@code
  * kunci.locks.ttl} (30s).
