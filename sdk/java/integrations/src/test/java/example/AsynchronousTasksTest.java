@@ -152,15 +152,6 @@ class AsynchronousTasksTest {
   }
 
   @Test
-  void aFutureInAListKeepsItsLock() throws Exception {
-    var work = new CompletableFuture<Void>();
-    try (var context = run(Tasks.class)) {
-      context.getBean(Tasks.class).returning(List.of(work));
-    }
-    assertHeldUntil(work);
-  }
-
-  @Test
   void aMethodThatFailsByATimeoutSendsNoRelease() {
     try (var context = run(Tasks.class)) {
       Tasks tasks = context.getBean(Tasks.class);

@@ -46,13 +46,16 @@ final class Unfinished {
       }
     }
     if (result != null && isReactive(result.getClass())) {
-      warnOnce(lock, "doesn't cover the reactive type that its body has returned");
+      warnOfReactiveType(lock);
     }
     return result;
   }
 
-  static void warnOnce(HeldLock lock, String what) {
-    String message = "the lock on " + lock.resource() + " " + what;
+  private static void warnOfReactiveType(HeldLock lock) {
+    String message =
+        "the lock on "
+            + lock.resource()
+            + " doesn't cover the reactive type that its body has returned";
     if (WARNED.size() < WARNINGS_MAX && WARNED.add(message)) {
       lock.core.workers.warn(message);
     }

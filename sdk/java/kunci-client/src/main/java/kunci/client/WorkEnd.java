@@ -47,12 +47,8 @@ final class WorkEnd {
   static WorkEnd of(HeldLock lock, Object result, WorkEnd earlier) {
     var work = new WorkEnd(lock);
     work.take(CompletableFuture.completedFuture(result));
-    // Completed futures in a collection are plain values, however they have ended.
-    if (work.next(null) == null && (work.isProven || !isFuture(result))) {
+    if (work.next(null) == null && work.isProven) {
       return earlier;
-    }
-    if (!isFuture(result)) {
-      Unfinished.warnOnce(lock, ResultsOfRelease03.DEPRECATED);
     }
     if (earlier != null) {
       work.futures.addAll(earlier.futures);
@@ -91,7 +87,7 @@ final class WorkEnd {
     follow(null);
   }
 
-  static boolean isFuture(Object value) {
+  private static boolean isFuture(Object value) {
     return value instanceof Future || value instanceof CompletionStage;
   }
 
@@ -137,11 +133,16 @@ final class WorkEnd {
     return futures.peek();
   }
 
-  /** Waits for a future, and notes how it has ended. */
+  /**
+   * Waits for a future, and notes how it has ended. If its value is another future, the work goes
+   * on in that one. Such futures may form a circle.
+   */
   private void take(Future<?> future) {
     try {
-      ResultsOfRelease03.forEachFutureIn(
-          Futures.getUninterruptibly(future), seen, found -> futures.add(Futures.of(found)));
+      Object value = Futures.getUninterruptibly(future);
+      if (isFuture(value) && seen.add(value)) {
+        futures.add(Futures.of(value));
+      }
     } catch (ExecutionException e) {
       isProven &=
           Scope.causesOf(e)

@@ -93,8 +93,9 @@ class ReturnedFutureTest extends WithServer {
   }
 
   @Test
-  void completedFuturesInAListAreOnlyValues() throws Exception {
-    request.call(lock -> List.of(CompletableFuture.failedFuture(new TimeoutException())));
+  void futuresInAListAreOnlyValues() throws Exception {
+    var timedOut = CompletableFuture.failedFuture(new TimeoutException());
+    request.call(lock -> List.of(timedOut, new CompletableFuture<Void>()));
     assertFalse(isHeld());
   }
 }

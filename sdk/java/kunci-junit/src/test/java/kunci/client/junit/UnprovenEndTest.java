@@ -7,18 +7,13 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
-import java.util.AbstractList;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
-import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeoutException;
-import java.util.function.Function;
 import kunci.client.Client;
 import kunci.client.HeldLock;
 import kunci.client.LockLostException;
@@ -52,7 +47,7 @@ class UnprovenEndTest extends WithServer {
                   e -> {
                     throw new IllegalStateException(e);
                   }),
-              List.of(task),
+              CompletableFuture.completedFuture(task),
               CompletableFuture.failedFuture(new TimeoutException()))) {
         holder
             .lock("r" + locks.size())
@@ -102,45 +97,22 @@ class UnprovenEndTest extends WithServer {
   }
 
   @Test
-  void aFutureInsideAResultKeepsTheLock() throws Exception {
-    List<Function<Object, Object>> wrappers =
-        List.of(
-            work -> List.of(CompletableFuture.failedFuture(new IllegalStateException()), work),
-            work -> Map.of("key", Collections.singleton(work)),
-            work -> Map.of(work, "value"),
-            work -> new Object[] {null, work},
-            Optional::of,
-            CompletableFuture::completedStage);
-    for (Function<Object, Object> wrapper : wrappers) {
-      var outer = new CompletableFuture<Object>();
-      var inner = new CompletableFuture<Void>();
-      try (Client holder = kunci.client()) {
-        holder.lock("r").ttl(HOUR).call(lock -> wrapper.apply(outer));
-        outer.complete(wrapper.apply(inner));
-      }
-      assertTrue(isHeld());
-      inner.complete(null);
-      eventually(() -> !isHeld());
+  void aFutureThatIsTheValueOfAFutureKeepsTheLock() throws Exception {
+    var outer = new CompletableFuture<Object>();
+    var inner = new CompletableFuture<Void>();
+    try (Client holder = kunci.client()) {
+      holder.lock("r").ttl(HOUR).call(lock -> CompletableFuture.completedStage(outer));
+      outer.complete(CompletableFuture.completedStage(inner));
     }
+    assertTrue(isHeld());
+    inner.complete(null);
+    eventually(() -> !isHeld());
   }
 
   @Test
-  void aLazyCollectionIsNotReadAndACircleIsReadOnce() throws Exception {
-    List<Object> lazy =
-        new AbstractList<>() {
-          @Override
-          public Object get(int index) {
-            return new CompletableFuture<Void>();
-          }
-
-          @Override
-          public int size() {
-            return 1;
-          }
-        };
-    List<Object> circle =
-        new ArrayList<>(List.of(lazy, lazy.subList(0, 1), Collections.unmodifiableList(lazy)));
-    circle.add(circle);
+  void aFutureThatIsItsOwnValueHasEnded() throws Exception {
+    var circle = new CompletableFuture<Object>();
+    circle.complete(circle);
     request.call(lock -> circle);
     assertFalse(isHeld());
   }
