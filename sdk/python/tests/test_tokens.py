@@ -1,5 +1,6 @@
 """Access tokens that are replaced as soon as a connection has shown them."""
 
+import asyncio
 import socket
 import time
 from contextlib import suppress
@@ -38,16 +39,30 @@ class Node:
         until(lambda: all(connection.fileno() < 0 for connection in connections))
 
 
+class SleepClock:
+    """A clock for event loops that only their sleeps advance, so a slow machine adds nothing."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.now, self._real_sleep = time.monotonic(), asyncio.sleep
+        monkeypatch.setattr(asyncio.BaseEventLoop, "time", lambda _: self.now)
+        monkeypatch.setattr(asyncio, "sleep", self._sleep)
+
+    async def _sleep(self, seconds: float) -> None:
+        self.now += max(seconds, 0)
+        await self._real_sleep(0)
+
+
 @pytest.mark.parametrize("origin", ["given", "learned"])
 def test_a_replaced_token_fails_no_call_and_reconnects_keep_their_pause(
-    origin: str, tmp_path: Path
+    origin: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     leader, follower, file = Node(), Node(), tmp_path / "token"
     file.write_text("first")
     with server(H=leader) as address, server(H=follower) as other:
         follower.answers["H"] += f"U ? members={address}\n"
         follower.answers["A"] = f"M A r leader={address} TAG\n"
-        began_at = time.monotonic()
+        clock = SleepClock(monkeypatch)
+        began_at = clock.now
         with Client(address if origin == "given" else other, access_token_file=file) as client:
             until(lambda: leader.connections)
             client.acquire("r").release()
@@ -58,7 +73,7 @@ def test_a_replaced_token_fails_no_call_and_reconnects_keep_their_pause(
                 leader.revoke()
                 client.acquire("r").release()
             # One of at most two links has connected five times.
-            assert time.monotonic() - began_at > 0.3
+            assert clock.now - began_at > 0.3
 
 
 def test_connect_succeeds_if_the_token_is_removed_right_after_the_welcome() -> None:

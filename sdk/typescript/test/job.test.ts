@@ -102,10 +102,19 @@ test("a job whose atLeastMs can't be checked doesn't run, and the hook gets the 
 });
 
 test("the check of atLeastMs outlasts the outages that the acquire would", async (t) => {
-  const server = await TestServer.forTest(t);
-  const client = await server.client({ retryTimeoutMs: 60_000 });
-  await server.noLeader(5_500);
-  assert.equal((await lockedJob("r", { client, atLeastMs: 600_000 }, () => {})()).ran, true);
+  let [outageEndsAt, isOver] = [Infinity, false];
+  const node = await fakeNode(t, {
+    R: ({ line, answer }) => {
+      if (!line.includes("A".repeat(22))) return answer("R");
+      if (isOver) return answer("E", "code=not_holder applied=no");
+      // Other releases give up after 5 s. Only a check that is sent later than that gets through.
+      outageEndsAt = Math.min(outageEndsAt, performance.now() + 5_500);
+      isOver = performance.now() > outageEndsAt;
+      return answer("E", "code=no_leader applied=no");
+    },
+  });
+  const client = await node.client({ retryTimeoutMs: 60_000 });
+  assert.deepEqual(await lockedJob("r", { client, atLeastMs: 600_000 }, () => isOver)(), { ran: true, value: true });
 });
 
 test("an atLeastMs that only the release refuses is a warning, which doesn't hide the result", async (t) => {
