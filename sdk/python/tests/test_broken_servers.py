@@ -16,6 +16,7 @@ from kunci_client import (
     AsyncClient,
     Certainty,
     Client,
+    KunciError,
     LeaseEnded,
     Refused,
     Retry,
@@ -28,7 +29,7 @@ from support import HOUR, LONG, on_loop
 LEASE = "G1GPxVcMJ92LkGzjRBtnGQ"
 GRANT = f"A A r token=7 lease={LEASE} ttl_ms=30000 TAG\n"
 USUAL = {
-    "H": "W H version=2 cluster=c TAG\n",
+    "H": "W H version=3 cluster=c TAG\n",
     "P": "P P TAG\n",
     "A": GRANT,
     "N": "N N r ttl_ms=30000 TAG\n",
@@ -73,7 +74,8 @@ def endless_line(connection: socket.socket) -> None:
         ("HTTP/1.1 400 Bad Request\r\n", "is a kunci server's"),
         ("\xff\x00\n", "can't be read"),
         ("P P TAG\n", "the first answer isn't a welcome"),
-        ("W H version=2 TAG\n", "no cluster yet"),
+        ("W H version=3 TAG\n", "no cluster yet"),
+        ("W H version=2 cluster=c TAG\n", "speaks version 2 of the protocol"),
         ("E ? code=overloaded applied=no\n", "overloaded"),
         (lambda _: None, "closed by the server"),
     ],
@@ -104,6 +106,17 @@ def test_a_wrong_answer_is_no_lock_and_its_outcome_is_unknown(answer: str) -> No
         client.try_acquire("r")
     assert caught.value.certainty is Certainty.UNKNOWN
     assert LEASE not in str(caught.value)
+
+
+@pytest.mark.parametrize("code", ["not_enabled", "invalid"])
+def test_a_refused_session_fails_the_acquire(code: str) -> None:
+    with (
+        server(B=f"E B code={code} applied=no TAG\n") as address,
+        Client(address, sessions=True, retry_timeout=0) as client,
+        pytest.raises(KunciError) as caught,
+    ):
+        client.try_acquire("r")
+    assert (caught.value.code, caught.value.certainty) == (code, Certainty.NOT_APPLIED)
 
 
 def test_lines_that_answer_nothing_are_passed_over() -> None:
@@ -260,7 +273,7 @@ def test_a_client_without_tls_is_told_the_option(tls_node: TlsNode) -> None:
         pass
 
 
-PRIORITY = "W H version=2 cluster=c agreement=priority TAG\n"
+PRIORITY = "W H version=3 cluster=c agreement=priority TAG\n"
 BEST_EFFORT = "^this cluster serves without a quorum, .* set best_effort=True$"
 
 

@@ -62,8 +62,8 @@ export interface ClientOptions {
   readonly bestEffort?: boolean | undefined;
   /**
    * Whether locks with the same TTL share a session, which one request renews. A lock with a
-   * {@link TryOptions.requestId}, an adopted lock and the locks of an older cluster are still renewed singly. The
-   * default is `true` in a program that runs under `kunci guard`, and otherwise `false`.
+   * {@link TryOptions.requestId} and an adopted lock are still renewed singly. The default is `true` in a program that
+   * runs under `kunci guard`, and otherwise `false`.
    */
   readonly sessions?: boolean | undefined;
   /**

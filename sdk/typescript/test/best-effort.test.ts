@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { fakeNode, type Script } from "./support/fake-node.js";
 import { ENGINES, until } from "./support/helpers.js";
 
-const PRIORITY: Script = { H: ({ answer }) => answer("W", "version=2 cluster=c1 agreement=priority") };
+const PRIORITY: Script = { H: ({ answer }) => answer("W", "version=3 cluster=c1 agreement=priority") };
 const REFUSED = {
   kind: "refused",
   code: "best_effort",

@@ -41,14 +41,27 @@ describe("a broken server", { concurrency: true }, () => {
   }
 
   test("a peer that doesn't welcome is no server", async (t) => {
-    for (const text of ["HTTP/1.1 400 Bad Request\r\n", "P P at=1.0 #0\n", "W H version=2 at=1.0 #0\n", ""]) {
+    for (const text of ["HTTP/1.1 400 Bad Request\r\n", "P P at=1.0 #0\n", "W H version=3 at=1.0 #0\n", ""]) {
       const node = await fakeNode(t, { H: ({ socket }) => socket.write(text) });
       await assert.rejects(node.client(), { kind: "unreachable", certainty: "not_applied" });
     }
   });
 
+  test("a node with a smaller version of the protocol isn't used", async (t) => {
+    const node = await fakeNode(t, { H: ({ answer }) => answer("W", "version=2 cluster=c") });
+    await assert.rejects(node.client(), { kind: "unreachable", message: /speaks version 2 of the protocol/ });
+  });
+
+  test("a refused session fails the acquire", async (t) => {
+    for (const code of ["not_enabled", "invalid"]) {
+      const node = await fakeNode(t, { B: ({ answer }) => answer("E", `code=${code} applied=no`) });
+      const client = await node.client({ sessions: true, retryTimeoutMs: 0 });
+      await assert.rejects(client.tryAcquire("r"), { code, certainty: "not_applied" });
+    }
+  });
+
   test("calls end when the server stops reading", async (t) => {
-    const node = await fakeNode(t, { H: ({ answer, socket }) => [answer("W", "version=2 cluster=c"), socket.pause()] });
+    const node = await fakeNode(t, { H: ({ answer, socket }) => [answer("W", "version=3 cluster=c"), socket.pause()] });
     await assert.rejects((await node.client()).status("r"), { kind: "unreachable", certainty: "not_applied" });
   });
 
@@ -79,7 +92,7 @@ test("a server of another cluster is left out", async (t) => {
   const client = await own.client({ endpoints: [own.endpoint, other.endpoint] });
   await until(() => other.heard("H").length > 0);
   const [hello = assert.fail()] = other.heard("H");
-  hello.answer("W", `version=2 cluster=c2 leader=${other.endpoint}`);
+  hello.answer("W", `version=3 cluster=c2 leader=${other.endpoint}`);
   await until(() => hello.socket.destroyed);
   await client.status("r");
   assert.deepEqual(other.heard("Q"), []);
@@ -105,7 +118,7 @@ function underPressure(peer: "reads" | "never reads") {
   const events = { opened() {}, drained() {}, silent() {}, leaseEnded() {}, members() {}, closed() {} };
   const token = new AccessToken({ accessToken: undefined, accessTokenFile: undefined });
   const connection = new Connection(socket as Socket, token, events);
-  socket.emit("data", Buffer.from("W H version=2 at=1.0 #0\n"));
+  socket.emit("data", Buffer.from("W H version=3 at=1.0 #0\n"));
   const request = {
     op: "A",
     resource: "r".repeat(256),

@@ -18,7 +18,7 @@ for (const origin of ["given", "learned"]) {
     const accessTokenFile = tokenFile(t);
     const leader = await fakeNode(t);
     const following: Script = {
-      H: ({ socket }) => socket.write(`W H version=2 cluster=c1 at=1.0 #0\nU ? members=${leader.endpoint} at=1.0\n`),
+      H: ({ socket }) => socket.write(`W H version=3 cluster=c1 at=1.0 #0\nU ? members=${leader.endpoint} at=1.0\n`),
       A: ({ answer }) => answer("M", `leader=${leader.endpoint}`),
     };
     const follower = await fakeNode(t, following);
@@ -44,7 +44,7 @@ test("reconnects keep their pause while each hello meets a newer token", async (
   let hellos = 0;
   const node = await fakeNode(t, {
     H: ({ answer }) => {
-      if (++hellos > 8) return answer("W", "version=2 cluster=c1");
+      if (++hellos > 8) return answer("W", "version=3 cluster=c1");
       writeFileSync(accessTokenFile, `token${hellos}`);
       return answer("E", "code=unauthenticated applied=no");
     },

@@ -17,10 +17,9 @@ from ._options import Mode, Wait
 LINE_BYTES_MAX = 4_096
 TOKEN_MAX = 2**53 - 1
 LEASE_ENDS = frozenset({"released", "expired", "forced", "abandoned", "transferred"})
-SESSIONS_SINCE_VERSION = 3
 SLOTS = 1_024
+VERSION = 3
 
-_VERSION = 3
 _TAG_MAX = 2**64 - 1
 _RESULTS = frozenset("ARNCQTHMWPLEBKIFU")
 _OPS_WITH_KEY = frozenset("ANRCQX")
@@ -72,7 +71,7 @@ LONGEST_PROOF = Proof("f" * 16, "A" * 22)
 
 def hello(access_token: str | None) -> Request:
     proof = "" if access_token is None else f" token={_encode(access_token)}"
-    return Request(None, f"H {_VERSION}{proof}")
+    return Request(None, f"H {VERSION}{proof}")
 
 
 def acquire(

@@ -101,7 +101,6 @@ export class Acquisition {
     const askedAt = links.clock.now();
     const session = await sessions.get(this.#spec.timing, this.#cancellation);
     const rest = afterWaiting(request, links.clock.now() - askedAt);
-    if (!session) return this.#ask(cell, rest);
     if (session instanceof KunciError) {
       if (session.kind === "unreachable" || session.kind === "unavailable") throw session;
       this.#hasLostSession = session.kind === "lease_ended";

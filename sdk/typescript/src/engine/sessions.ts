@@ -13,13 +13,8 @@ import { randomRequestId } from "./request-id.js";
 import { Retries } from "./retries.js";
 import { Session } from "./session.js";
 
-/** The first version of the protocol that has sessions. */
-const SESSIONS_VERSION = 3;
-/** How long no begin is sent after a cluster has answered that it has no sessions. */
-const ASK_AGAIN_AFTER_MS = 60_000;
-
-/** A session, the error for the acquire, or nothing if the cluster has no sessions. */
-type Result = Session | KunciError | undefined;
+/** A session, or the error for the acquire. */
+type Result = Session | KunciError;
 
 /** A begin that is under way. It is cancelled when no acquire waits for it any more. */
 interface Beginning {
@@ -33,7 +28,6 @@ export class Sessions {
   readonly #keeper: Keeper;
   readonly #current = new Map<string, Session>();
   readonly #beginnings = new Map<string, Beginning>();
-  #noBeginBefore = -Infinity;
 
   constructor(settings: Settings, keeper: Keeper) {
     this.#settings = settings;
@@ -52,12 +46,9 @@ export class Sessions {
 
   /** Returns the session for a lock with this timing, and begins it if there is none. */
   async get(timing: Timing, cancellation: Cancellation): Promise<Result> {
-    const { links } = this.#keeper;
-    if (links.hasNodeBelow(SESSIONS_VERSION)) return undefined;
     const key = keyOf(timing);
     const current = this.#current.get(key);
     if (current && !current.loss) return current;
-    if (links.clock.now() < this.#noBeginBefore) return undefined;
     const beginning = this.#beginnings.get(key) ?? this.#newBeginning(timing);
     beginning.acquireCount++;
     try {
@@ -95,13 +86,9 @@ export class Sessions {
     }
   }
 
-  #begun(timing: Timing, secret: string, { outcome, sentAt }: Decided): Session | undefined {
+  #begun(timing: Timing, secret: string, { outcome, sentAt }: Decided): Session {
     if (outcome === BEST_EFFORT) throw bestEffort("not_applied");
-    if (outcome.type === "refused") {
-      if (outcome.code !== "not_enabled" && outcome.code !== "invalid") throw errorOf(outcome);
-      this.#noBeginBefore = this.#keeper.links.clock.now() + ASK_AGAIN_AFTER_MS;
-      return undefined;
-    }
+    if (outcome.type === "refused") throw errorOf(outcome);
     if (outcome.type !== "kept") throw wrongAnswer();
     const { sessionId, remainingMs, ageMs } = outcome;
     const begun = { proof: { id: sessionId, secret }, timing, term: { sentAt, remainingMs, ageMs, isFinal: false } };

@@ -94,7 +94,7 @@ export class ClusterView {
     return newest !== undefined && link.term < newest.term && link.node !== newest.leader;
   }
 
-  /** Returns whether the link is behind, and not because its node's version announces no terms. */
+  /** Returns whether the link is behind, and not because its node has announced no term yet. */
   hasOldTerm(link: NodeView): boolean {
     return link.term > 0 && this.isBehind(link);
   }

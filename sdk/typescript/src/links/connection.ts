@@ -14,7 +14,7 @@ import {
 } from "../wire/answer.js";
 import { BadAnswer, Lines } from "../wire/lines.js";
 import { detailOf } from "../wire/refusal.js";
-import { formatRequest } from "../wire/request.js";
+import { formatRequest, VERSION } from "../wire/request.js";
 import type { AccessToken } from "./access-token.js";
 import type { Call } from "./call.js";
 import { explain } from "./tls.js";
@@ -188,6 +188,8 @@ export class Connection {
     const isStranger = outcome.type === "refused" && outcome.code === "unauthenticated";
     if (this.#wantsNewerToken(outcome)) {
       this.close("its access token was replaced");
+    } else if (outcome.type === "welcome" && outcome.version < VERSION) {
+      this.close(`the node speaks version ${outcome.version} of the protocol: upgrade it`);
     } else if (outcome.type === "welcome" || isStranger) {
       this.#phase = "open";
       this.#answersWithinMs = 2 * Math.min(steadyNow() - this.#heardAt, WELCOME_WITHIN_MS);

@@ -91,11 +91,6 @@ export class Link {
     return this.#broken?.hasOldToken ?? this.health === "up";
   }
 
-  /** The protocol version of the node, while the connection is up. */
-  get version(): number | undefined {
-    return this.health === "up" ? this.#welcome?.version : undefined;
-  }
-
   get isConnected(): boolean {
     return this.#current !== undefined;
   }

@@ -126,11 +126,6 @@ export class Links {
     }
   }
 
-  /** Returns whether a node whose connection is up speaks an older protocol than `version`. */
-  hasNodeBelow(version: number): boolean {
-    return this.#usable.some((link) => (link.version ?? version) < version);
-  }
-
   /** Resolves once a server has answered on one connection, and rejects when each has failed. */
   anyUp(): Promise<void> {
     return new Promise<void>((resolve, reject) => {

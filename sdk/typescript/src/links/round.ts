@@ -175,7 +175,7 @@ export class Round {
   /** Tells a decision from a passing refusal, and notes what the answer says about the leader. */
   #check({ link, sentAt }: Hop, outcome: Outcome): Decided | Passing {
     const { cluster } = this.#links;
-    const afterMs = outcome.type === "refused" ? this.#pauseAfter(outcome) : undefined;
+    const afterMs = outcome.type === "refused" ? pauseOf(outcome) : undefined;
     if (outcome.type !== "refused" || afterMs === undefined) {
       // A node that knows no leader redirects to another cell too.
       const isRedirect = outcome.type === "refused" && outcome.redirect;
@@ -184,11 +184,6 @@ export class Round {
     }
     if (outcome.code === "no_leader" || outcome.code === "no_quorum") cluster.leadsNoMore(link.node);
     return { type: "passing", refusal: outcome, afterMs };
-  }
-
-  /** Nobody waits for a cluster to enable sessions, because locks work without them. */
-  #pauseAfter(refusal: Refusal): number | undefined {
-    return this.#request.op === "B" && refusal.code === "not_enabled" ? undefined : pauseOf(refusal);
   }
 
   #settle(attempt: Attempt): void {

@@ -5,7 +5,7 @@ import type { Permits } from "../status.js";
 import { LINE_BYTES_MAX } from "./lines.js";
 
 /** The version of the native protocol that this client speaks. */
-const VERSION = 3;
+export const VERSION = 3;
 
 /** How long to queue: not at all, or for so many milliseconds, which may be `Infinity`. */
 export type Wait = "try" | number;

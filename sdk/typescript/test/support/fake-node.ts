@@ -22,7 +22,7 @@ export interface Heard {
 export type Script = Record<string, (heard: Heard) => unknown>;
 
 const USUAL: Script = {
-  H: ({ answer }) => answer("W", "version=2 cluster=c1"),
+  H: ({ answer }) => answer("W", "version=3 cluster=c1"),
   P: ({ answer }) => answer("P"),
   A: ({ answer }) => answer("A", GRANT),
   N: ({ answer }) => answer("N", "ttl_ms=30000"),
@@ -37,7 +37,7 @@ export async function fakeNode(t: TestContext, script: Script = {}, server: Serv
     const lines = createInterface(socket).on("error", () => socket.destroy());
     lines.on("line", (line) => {
       const [op = "", ...rest] = line.split(" ");
-      const [subject, tag] = ["HP".includes(op) ? op : `${op} ${rest[0]}`, rest.at(-1) ?? ""];
+      const [subject, tag] = ["HPB".includes(op) ? op : `${op} ${rest[0]}`, rest.at(-1) ?? ""];
       const answer = (result: string, fields = "note=") =>
         socket.write(`${result} ${subject} ${fields} at=1.0 ${tag}\n`);
       const heard = { op, line, tag, socket, answer };

@@ -9,7 +9,7 @@ from .. import _wire as wire
 from .._credentials import explain
 from .._options import Settings
 from .call import Call, Fate, NoAnswer
-from .refusals import BEST_EFFORT, OLD_NODE, describe
+from .refusals import BEST_EFFORT, describe
 
 # How long an answer is waited for after the client has turned to another connection.
 LATE_ANSWER_WITHIN = 60.0
@@ -40,8 +40,6 @@ class Connection(asyncio.BufferedProtocol):
         # The answer to the hello. After a refusal, the node refuses each request with its reason.
         self.greeting: wire.Welcome | wire.Refusal | None = None
         self.why_closed: str | None = None
-        # The node's version has no sessions.
-        self.is_old = False
         # The newest list of members, until the link takes it.
         self.members: list[str] | None = None
         # The same for the newest announcement of a leader.
@@ -190,11 +188,12 @@ class Connection(asyncio.BufferedProtocol):
 
     def _greet(self, outcome: wire.Outcome) -> None:
         match outcome:
+            case wire.Welcome(version) if version < wire.VERSION:
+                self.close(f"the node speaks version {version} of the protocol: upgrade it")
             case wire.Welcome() | wire.Refusal(code="unauthenticated"):
                 self.greeting = outcome
                 if isinstance(outcome, wire.Welcome):
                     self._refuses_acquires = outcome.is_best_effort and not self._allows_best_effort
-                    self.is_old = outcome.version < wire.SESSIONS_SINCE_VERSION
                 self._answers_within = 2 * (self._loop.time() - self._heard_at)
                 self.changed.set()
             case wire.Refusal():
@@ -218,8 +217,6 @@ class Connection(asyncio.BufferedProtocol):
             tag, call = self._queue.popitem(last=False)
             if self._refuses_acquires and (call.request.is_acquire() or call.request.is_begin()):
                 call.tell(BEST_EFFORT)
-            elif self.is_old and call.request.is_begin():
-                call.tell(OLD_NODE)
             else:
                 self._unanswered[tag] = call
                 lines.append(call.request.line(tag))

@@ -86,17 +86,13 @@ class Link:
     def is_connected(self) -> bool:
         return self._serving is not None
 
-    def is_old(self) -> bool:
-        """Says whether it is connected to a node whose version has no sessions."""
-        return self._serving is not None and self._serving.is_old
-
     def is_behind(self) -> bool:
         """Says whether the node neither has announced the largest term nor leads in it."""
         newest = self._view.announcement
         return newest is not None and self.term < newest.term and self.node != newest.leader
 
     def has_old_term(self) -> bool:
-        """Says whether it is behind, and not because its node's version announces no terms."""
+        """Says whether it is behind, and not because its node has announced no term yet."""
         return self.term > 0 and self.is_behind()
 
     def overtake(self) -> None:

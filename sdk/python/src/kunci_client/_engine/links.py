@@ -66,9 +66,6 @@ class Links:
     def is_connected_to(self, address: str) -> bool:
         return any(link.is_connected() and link.address == address for link in self._all())
 
-    def has_old_node(self) -> bool:
-        return any(link.is_old() for link in self.usable())
-
     async def connect(self) -> None:
         """Returns when one link is up, and raises `Unreachable` when each has failed."""
         trying = self.usable()

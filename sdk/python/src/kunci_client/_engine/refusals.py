@@ -27,8 +27,6 @@ PAUSE = 0.2
 
 # What a connection answers by itself, in place of sending an acquire to a cluster without a quorum.
 BEST_EFFORT = wire.Refusal("best_effort", "")
-# And in place of sending a begin to a node whose version has no sessions.
-OLD_NODE = wire.Refusal("not_enabled", "")
 
 NO_LEADER = {"no_leader", "no_quorum"}
 _PASSING = NO_LEADER | {"overloaded", "storage_low", "peer_unreachable", "not_enabled"}

@@ -5,7 +5,7 @@ import copy
 from contextlib import suppress
 
 from .. import _wire as wire
-from .._clock import MS, SECOND
+from .._clock import MS
 from .._errors import Certainty, KunciError, Unavailable
 from .._names import new_secret
 from .._options import Settings, Wait
@@ -16,35 +16,25 @@ from .keeper import Keeper, term_of
 from .refusals import BEST_EFFORT, PAUSE, best_effort, ending, error_of, unreachable
 from .session import Session
 
-# After a cluster has said that it has no sessions, it isn't asked again for this long.
-_ASK_AGAIN_AFTER = 60 * SECOND
-
 
 class Sessions:
     def __init__(self, engine: BaseEngine, keeper: Keeper, settings: Settings) -> None:
         self._engine, self._keeper, self._guard = engine, keeper, settings.guard
         self._beginning: dict[Timing, asyncio.Task[KunciError | None]] = {}
-        self._refused_at: int | None = None
 
-    async def find(self, timing: Timing) -> Session | None:
-        """Returns the session for this timing, or `None` if the cluster has no sessions."""
-        engine, now = self._engine, self._keeper.links.loop.time
-        give_up_at = now() + engine.retry_timeout
+    async def find(self, timing: Timing) -> Session:
+        """Returns the session for this timing."""
+        now = self._keeper.links.loop.time
+        give_up_at = now() + self._engine.retry_timeout
         error: KunciError | None = None
-        while not self._keeper.links.has_old_node():
-            if session := self._keeper.session_for(timing):
-                return session
-            if self._refused_at is not None:
-                if engine.clock() - self._refused_at < _ASK_AGAIN_AFTER:
-                    break
-                self._refused_at = None
+        while not (session := self._keeper.session_for(timing)):
             with suppress(TimeoutError):
                 async with asyncio.timeout_at(give_up_at if error else None):
                     error = await asyncio.shield(self._shared_begin(timing))
             # An acquire that joined a failing begin late has the rest of its own retry timeout.
             if error and not (isinstance(error, Unavailable) and now() + PAUSE_MAX < give_up_at):
                 raise copy.copy(error)
-        return None
+        return session
 
     def _shared_begin(self, timing: Timing) -> asyncio.Task[KunciError | None]:
         if timing not in self._beginning:
@@ -76,9 +66,6 @@ class Sessions:
                     if engine.clock() < timing.deadline(term.sent_at, term.remaining):
                         self._keeper.keep_session(wire.Proof(outcome.session, secret), timing, term)
                         return
-                case wire.Refusal(code="not_enabled" | "invalid"):
-                    self._refused_at = engine.clock()
-                    return
                 case _ if outcome is BEST_EFFORT:
                     raise best_effort(Certainty.NOT_APPLIED)
                 case _ if not ending(outcome):

@@ -12,7 +12,7 @@ from .call import Call, Fate, NoAnswer
 from .link import Link
 from .links import Links
 from .reactor import resolve
-from .refusals import BEST_EFFORT, NO_LEADER, OLD_NODE, PAUSE, Passing, is_wrong_cell, passing
+from .refusals import BEST_EFFORT, NO_LEADER, PAUSE, Passing, is_wrong_cell, passing
 
 # The members notice the end of the leader's process too, and elect another in about this time.
 _SUCCESSOR_AFTER = 0.05
@@ -164,12 +164,9 @@ class Tries:
 
     def _judge(self, call: Call, outcome: wire.Outcome) -> Decision | Passing:
         """Returns whether an answer decides, and notes what it says about the leader."""
-        if outcome is BEST_EFFORT or outcome is OLD_NODE:
+        if outcome is BEST_EFFORT:
             return Decision(outcome, call.sent_at)
-        # A client doesn't wait for a cluster to enable sessions.
-        if (transient := passing(outcome)) and not (
-            transient.refusal.code == "not_enabled" and call.request.is_begin()
-        ):
+        if transient := passing(outcome):
             if transient.refusal.code in NO_LEADER:
                 self._links.view.leads_no_more(call.link.node)
             return transient
