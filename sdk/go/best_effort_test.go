@@ -9,7 +9,7 @@ import (
 	kunci "kunci.example/kunci-client"
 )
 
-var priority = script{"H": "W H version=2 cluster=c1 agreement=priority #0\n"}
+var priority = script{"H": "W H version=3 cluster=c1 agreement=priority #0\n"}
 
 func isBestEffort(t *testing.T, err error, certainty kunci.Certainty) {
 	t.Helper()

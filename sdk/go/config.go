@@ -96,7 +96,7 @@ func checkRetryTimeout(d time.Duration) error {
 // in use, and one request renews all its locks. They become uncertain together, and are lost together when the
 // session ends. The default is true if the process runs under `kunci guard`, and otherwise false.
 //
-// Some locks are still renewed singly: those with a [RequestID], adopted ones, and all on a cluster that is too old.
+// Some locks are still renewed singly: those with a [RequestID], and adopted ones.
 func Sessions(on bool) ClientOption { return func(o *clientOptions) { o.sessions = on } }
 
 // Discover sets whether the client also connects to the members that the cluster names, so that it keeps working when

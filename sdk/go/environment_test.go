@@ -45,7 +45,7 @@ func TestTheTokenComesFromTheConfigOrElseTheFileOrElseTheVariable(t *testing.T) 
 }
 
 func TestOnlyAClientWithoutEndpointsReadsTheVariables(t *testing.T) {
-	node := startNode(t, script{"H": "W H version=2 cluster=c1 agreement=priority #0\n"})
+	node := startNode(t, script{"H": "W H version=3 cluster=c1 agreement=priority #0\n"})
 	t.Setenv("KUNCI_ENDPOINTS", node.address)
 	t.Setenv("KUNCI_ACCESS_TOKEN", "hunter2")
 	t.Setenv("KUNCI_BEST_EFFORT", "1")

@@ -38,9 +38,8 @@ type keeper struct {
 	timer      *time.Timer // calls wake; nil while none is set
 	timerAt    time.Duration
 
-	sessions      map[renewer.Key]*session    // those that are kept
-	byTiming      map[renewer.Timing]*session // the same, and those that are being begun
-	noBeginBefore time.Duration
+	sessions map[renewer.Key]*session    // those that are kept
+	byTiming map[renewer.Timing]*session // the same, and those that are being begun
 }
 
 // A grantName is how a node names a lease when it reports its end.

@@ -18,7 +18,7 @@ import (
 
 const (
 	leaseID = "G1GPxVcMJ92LkGzjRBtnGQ"
-	welcome = "W H version=2 cluster=c1 #0\n"
+	welcome = "W H version=3 cluster=c1 #0\n"
 	grant   = "A A KEY token=7 lease=" + leaseID + " ttl_ms=3600000 TAG\n"
 	// lateGrant answers a cancel.
 	lateGrant = "A C KEY token=7 lease=" + leaseID + " ttl_ms=3600000 TAG\n"

@@ -42,7 +42,7 @@ func Wait(d time.Duration) Option { return func(o *options) { o.wait = &d } }
 func Owner(name string) Option { return func(o *options) { o.owner = name } }
 
 // Metadata sets a text that others can read with [Client.Inspect] and [Client.List], such as the holder's address: at
-// most 1,024 bytes of UTF-8. A node that is too old for it answers with [ErrInvalid].
+// most 1,024 bytes of UTF-8.
 func Metadata(text string) Option { return func(o *options) { o.metadata = text } }
 
 // LockDelay sets how long the lease still blocks others after it expires or an operator ends it. The default is zero.

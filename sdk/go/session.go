@@ -14,12 +14,8 @@ import (
 	"kunci.example/kunci-client/internal/wire"
 )
 
-const (
-	// beginAgainAfter is how long the client does without sessions after a cluster has said that it has none.
-	beginAgainAfter = time.Minute
-	// endWithin is the time for the one try to end a session. If that fails, the session expires.
-	endWithin = time.Second
-)
+// endWithin is the time for the one try to end a session. If that fails, the session expires.
+const endWithin = time.Second
 
 var secretEncoding = base64.RawURLEncoding
 
@@ -29,7 +25,7 @@ type session struct {
 	timing renewer.Timing
 	begun  chan struct{} // closed when the begin is over
 
-	// These are set before begun is closed. Without proof and err, the cluster has no sessions.
+	// These are set before begun is closed.
 	err    *Error
 	proof  *wire.Session
 	key    renewer.Key
@@ -61,14 +57,14 @@ func (s *session) request(op wire.Op) *wire.Request { return &wire.Request{Op: o
 // enterSession sets the plan's session, unless the lock is to be renewed singly. The time for a begin shortens the
 // plan's wait. Unless it fails, the caller calls leave with that session.
 func (c *cell) enterSession(ctx context.Context, p *plan) *Error {
-	if !c.sessions || p.singly || c.pool.HasNodeBelow(wire.SessionsVersion) {
+	if !c.sessions || p.singly {
 		return nil
 	}
 	s, err := c.keeper.enter(p.timing)
-	if s == nil {
+	if err != nil {
 		return err
 	}
-	if err := c.awaitBegin(ctx, s, p); err != nil || s.proof == nil {
+	if err := c.awaitBegin(ctx, s, p); err != nil {
 		c.keeper.leave(s)
 		return err
 	}
@@ -100,7 +96,7 @@ func (c *Client) awaitBegin(ctx context.Context, s *session, p *plan) *Error {
 	return &own
 }
 
-// enter returns the session for a timing, which may still be beginning, or nil if no session may be begun now.
+// enter returns the session for a timing, which may still be beginning.
 func (k *keeper) enter(timing renewer.Timing) (*session, *Error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -109,9 +105,6 @@ func (k *keeper) enter(timing renewer.Timing) (*session, *Error) {
 	}
 	s := k.byTiming[timing]
 	if s == nil {
-		if k.cell.clock.Now() < k.noBeginBefore {
-			return nil, nil
-		}
 		// Several acquires share the begin, so the context of none of them ends it.
 		ctx, done, err := k.cell.life.call(context.Background())
 		if err != nil {
@@ -155,11 +148,7 @@ func (k *keeper) begin(ctx context.Context, s *session) {
 	now := k.cell.clock.Now()
 	if err != nil {
 		delete(k.byTiming, s.timing)
-		if err.Code == "not_enabled" || err.Code == "invalid" {
-			k.noBeginBefore = now + beginAgainAfter
-		} else {
-			s.err = err
-		}
+		s.err = err
 		return
 	}
 	s.proof, s.newest, s.usedAt = proof, keepAnswerOf(reply), now

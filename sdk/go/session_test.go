@@ -162,7 +162,6 @@ func TestCloseEndsOnlySessionsWithoutALockAndLeavesNoGoroutine(t *testing.T) {
 func TestCloseDoesNotEndTheSessionOfABodyThatWorksPastItsHoldLimit(t *testing.T) {
 	t.Parallel()
 	node := startNode(t, script{
-		"H": "W H version=3 cluster=c1 #0\n",
 		"B": "B B session=5e ttl_ms=3600000 age_ms=0 lost=0 TAG\n",
 		"A": strings.Replace(grant, "TAG", "lost=0 end_age_ms=600000 TAG", 1),
 		"F": noAnswer,
@@ -180,7 +179,6 @@ func TestCloseDoesNotEndTheSessionOfABodyThatWorksPastItsHoldLimit(t *testing.T)
 func TestARefusedReleaseIsRepeatedAndCloseDoesNotWaitForIt(t *testing.T) {
 	t.Parallel()
 	node := startNode(t, script{
-		"H": "W H version=3 cluster=c1 #0\n",
 		"B": "B B session=5e ttl_ms=3600000 age_ms=0 lost=0 TAG\n",
 		"A": strings.Replace(grant, "TAG", "lost=0 end_age_ms=86400000 TAG", 1),
 		"R": "E R KEY code=rate_limited applied=no TAG\n",
@@ -191,6 +189,14 @@ func TestARefusedReleaseIsRepeatedAndCloseDoesNotWaitForIt(t *testing.T) {
 	node.await("R", 2)
 	says(t, node.got("R")[1], "session=5e secret=")
 	receive(t, async(client.Close))
+}
+
+func TestARefusedBeginFailsTheAcquire(t *testing.T) {
+	t.Parallel()
+	node := startNode(t, script{"B": "E B code=invalid applied=no TAG\n"})
+	client := node.client(kunci.Config{}, kunci.Sessions(true))
+	is(t, errOf(client.Acquire(background, "r")), kunci.ErrInvalid)
+	equal(t, len(node.got("A")), 0)
 }
 
 func TestNamesThatLeaveNoRoomForASessionStillGetTheirLock(t *testing.T) {

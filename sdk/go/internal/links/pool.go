@@ -122,15 +122,6 @@ func (p *Pool) Len() (count int) {
 	return max(count, 1)
 }
 
-// HasNodeBelow reports whether a connected node speaks an older version of the protocol.
-func (p *Pool) HasNodeBelow(version uint64) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.links, func(l *link) bool {
-		return l.conn != nil && l.conn.welcome != nil && l.conn.welcome.Version < version
-	})
-}
-
 // Cluster returns the id of the cluster that sent the last welcome.
 func (p *Pool) Cluster() string {
 	p.mu.Lock()

@@ -87,6 +87,8 @@ func (s *stream) greet(address string, config *Config) (err error) {
 	switch {
 	case err != nil:
 		return err
+	case answer.Result == wire.Welcome && answer.Version < wire.Version:
+		return fmt.Errorf("the node speaks version %d of the protocol: expected %d; upgrade the node", answer.Version, wire.Version)
 	case answer.Result == wire.Welcome:
 		s.welcome = answer
 	case answer.Result != wire.Refused:

@@ -46,7 +46,8 @@ func (p *Pool) isBehind(l *link) bool {
 	return l.term() < p.announced.Term && l.node() != p.announced.Leader
 }
 
-// hasOldTerm reports whether the link is behind, and not because its node's version announces no terms.
+// hasOldTerm reports whether the link is behind, and not because its node has announced no term, as one that knows no
+// leader does.
 func (p *Pool) hasOldTerm(l *link) bool { return l.term() > 0 && p.isBehind(l) }
 
 func (l *link) term() uint64 {

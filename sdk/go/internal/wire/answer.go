@@ -125,11 +125,8 @@ func isToken(n uint64) bool { return 1 <= n && n <= tokenMax }
 // sent again after [Answer.Pause].
 func (a *Answer) Passing() bool {
 	switch a.Code {
-	case "no_leader", "no_quorum", "overloaded", "storage_low", "peer_unreachable", "superseded":
+	case "no_leader", "no_quorum", "overloaded", "storage_low", "peer_unreachable", "not_enabled", "superseded":
 		return true
-	case "not_enabled":
-		// A client does without sessions, and doesn't wait for the cluster to enable them.
-		return a.Op != Begin
 	case "invalid", "out_of_policy", "tls_required", "unauthenticated", "forbidden", "held", "lock_delay",
 		"timed_out", "cancelled", "lease_ended", "not_holder", "request_id_reused", "over_limit", "rate_limited",
 		"other_mode", "closed", "waiters_ahead":

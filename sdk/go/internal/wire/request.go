@@ -17,8 +17,6 @@ const (
 	// TimeMax is far above every limit of a policy, and low enough that sums of times don't overflow.
 	TimeMax = 10 * 365 * 24 * time.Hour
 
-	// SessionsVersion is the first version of the protocol that has sessions.
-	SessionsVersion = 3
 	// SecretBytes is how many random bytes the secret of a session has, and a guard.
 	SecretBytes = 16
 	// SessionIDBytesMax is the longest id of a session.
@@ -27,8 +25,8 @@ const (
 	// NoLease is the lease id of 16 zero bytes, which no lease has.
 	NoLease = "AAAAAAAAAAAAAAAAAAAAAA"
 
-	// version 2 has the L line, and version 3 has sessions and the U line.
-	version = "3"
+	// Version is the version of the protocol that this client speaks.
+	Version = 3
 )
 
 // An Op is the letter of a request.
@@ -154,7 +152,7 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 			b = strconv.AppendUint(append(b, " after="...), r.After, 10)
 		}
 	case Hello:
-		b = appendText(b, " ", version)
+		b = appendText(b, " ", strconv.Itoa(Version))
 		if r.AccessToken != "" {
 			b = appendText(b, " token=", r.AccessToken)
 		}

@@ -82,11 +82,6 @@ final class Acquisition {
     send(restOfWait());
   }
 
-  void goOnWithoutSession() {
-    leaveSession();
-    send(restOfWait());
-  }
-
   void beginFailed(KunciException error) {
     if (error.kind() == ErrorKind.LEASE_ENDED) {
       sessionEnded(error);

@@ -39,12 +39,6 @@ sealed interface Answer {
         || reason.equals("wrong_secret");
   }
 
-  /** Whether this answer to a begin says that the node or its cluster has no sessions. */
-  default boolean deniesSessions() {
-    return this instanceof Refused refused
-        && (refused.code.equals("not_enabled") || refused.code.equals("invalid"));
-  }
-
   /** The token is the lease's own, and the epoch is what a fence is shown. */
   record Granted(
       long token,

@@ -279,8 +279,7 @@ public final class Client implements AutoCloseable {
      * become uncertain and lost together. The default is true under {@code kunci guard}, which ends
      * the sessions when the process has exited, and false otherwise.
      *
-     * <p>Adopted locks, locks with a {@link LockRequest#requestId} and locks on a cluster without
-     * sessions are still renewed singly.
+     * <p>Adopted locks and locks with a {@link LockRequest#requestId} are still renewed singly.
      */
     public Builder sessions(boolean isOn) {
       this.sessions = Optional.of(isOn);

@@ -125,7 +125,10 @@ final class ClusterView {
         && !link.node().equals(announcement.leader());
   }
 
-  /** Whether the link is behind, and not because its node's version announces no terms. */
+  /**
+   * Whether the link is behind, and not because its node has announced no term, as one that knows
+   * no leader does.
+   */
   boolean hasOldTerm(Link link) {
     return link.term() > 0 && isBehind(link);
   }

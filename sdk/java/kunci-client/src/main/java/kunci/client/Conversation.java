@@ -46,8 +46,8 @@ final class Conversation implements Connection.Listener {
   private final Secret shown;
   private final boolean refusesAcquires;
 
-  /** The protocol version of the welcome, or zero if the node refused the hello. */
-  private final long version;
+  /** False if the node refused the hello. */
+  private final boolean isWelcomed;
 
   private final Map<Long, Call> unanswered = new LinkedHashMap<>();
 
@@ -75,17 +75,13 @@ final class Conversation implements Connection.Listener {
         greeting instanceof Answer.Welcome welcome
             && welcome.isBestEffort()
             && !cell.core.allowsBestEffort;
-    version = greeting instanceof Answer.Welcome welcome ? welcome.version() : 0;
+    isWelcomed = greeting instanceof Answer.Welcome;
     answersWithin = 2 * (heardAt - connection.wroteAt());
     watch = cell.loop.timer(this::look);
   }
 
   boolean isDoubted() {
     return isDoubted;
-  }
-
-  boolean lacksSessions() {
-    return version > 0 && version < 3;
   }
 
   /** Writes as many of the link's calls as the server and the socket take. */
@@ -139,7 +135,7 @@ final class Conversation implements Connection.Listener {
     } else if (line.answer() instanceof Answer.Members members) {
       // Only a welcome proves the cluster, and the client may have left that of a retired
       // connection.
-      if (version > 0 && phase != Phase.RETIRED) {
+      if (isWelcomed && phase != Phase.RETIRED) {
         cell.links.membersAre(members.addresses());
         members.announcement().ifPresent(link::announced);
       }

@@ -99,10 +99,6 @@ final class Link {
     return isConnected() || needsNewToken;
   }
 
-  boolean lacksSessions() {
-    return conversation != null && conversation.lacksSessions();
-  }
-
   long term() {
     return announcement == null ? 0 : announcement.term();
   }

@@ -135,10 +135,6 @@ final class Links {
         view.cluster());
   }
 
-  boolean hasNodeWithoutSessions() {
-    return links.stream().anyMatch(Link::lacksSessions);
-  }
-
   /** Checks the cluster of a new connection. */
   void welcomed(Link link, Answer.Welcome welcome) throws ProtocolException {
     link.isOfOtherCell = view.isOtherCell(link, welcome);

@@ -67,7 +67,7 @@ public final class LockRequest {
 
   /**
    * Attaches text of up to 1,024 bytes of UTF-8, which others read with {@link Client#inspect} and
-   * {@link Client#list}. A node of an older version refuses it as invalid.
+   * {@link Client#list}.
    */
   public LockRequest metadata(String text) {
     return with(choices.withMetadata(Objects.requireNonNull(text, "text")));
@@ -249,8 +249,7 @@ public final class LockRequest {
 
   /**
    * Asks whether the policy allows {@link HeldLock#releaseAndStayClosed} with this time, as {@link
-   * #runOnce} does before each job. It changes nothing, and waits as {@link Client#status} does. A
-   * node of an older version allows any time.
+   * #runOnce} does before each job. It changes nothing, and waits as {@link Client#status} does.
    *
    * @param setting the name of the time in the error's message
    * @throws KunciException {@link ErrorKind#INVALID} with the code {@code out_of_policy} when the

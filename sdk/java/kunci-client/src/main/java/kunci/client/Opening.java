@@ -67,6 +67,11 @@ final class Opening implements Connection.Listener {
   @Override
   public void received(AnswerLine line) throws ProtocolException {
     if (line.answer() instanceof Answer.Welcome welcome) {
+      if (welcome.version() < Request.Hello.VERSION) {
+        throw new ProtocolException(
+            "the node speaks version %s of the protocol: expected %s; upgrade the node"
+                .formatted(welcome.version(), Request.Hello.VERSION));
+      }
       cell.links.welcomed(link, welcome);
       handOver(welcome);
     } else if (line.answer().isUnauthenticated() && !isReadingToken) {

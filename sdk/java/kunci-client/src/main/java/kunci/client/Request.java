@@ -163,11 +163,13 @@ sealed interface Request {
     }
   }
 
-  /** The access token may be null. Version 3 brings sessions and the addresses of the members. */
+  /** The access token may be null. */
   record Hello(Secret accessToken) implements Request {
+    static final int VERSION = 3;
+
     @Override
     public String text() {
-      return accessToken == null ? "H 3" : "H 3 token=" + encode(accessToken.reveal());
+      return "H " + VERSION + (accessToken == null ? "" : " token=" + encode(accessToken.reveal()));
     }
   }
 

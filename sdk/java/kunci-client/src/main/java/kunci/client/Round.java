@@ -185,8 +185,6 @@ final class Round {
       } else if (request instanceof Request.Acquire && answer.isMoving()) {
         // An acquire has its own time limit for a move.
         decided(answer);
-      } else if (request instanceof Request.Begin && answer.deniesSessions()) {
-        decided(answer);
       } else {
         Outcome.Passing.of(answer).ifPresentOrElse(this::refused, () -> decided(answer));
       }

@@ -242,10 +242,6 @@ final class Session {
       facts = cell.keeper.keep(this, newest.time());
       cell.sessions.began(this);
       List.copyOf(acquires).forEach(Acquisition::sessionBegan);
-    } else if (answer.deniesSessions()) {
-      cell.sessions.fallBack();
-      stop();
-      List.copyOf(acquires).forEach(Acquisition::goOnWithoutSession);
     } else {
       beginFailed(
           answer instanceof Answer.Withheld

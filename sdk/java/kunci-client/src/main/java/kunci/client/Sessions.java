@@ -8,9 +8,6 @@ import java.util.Set;
 
 /** A client's sessions in one cell, one for each timing in use. It belongs to the loop. */
 final class Sessions {
-  /** How long no begin is sent after a cluster has said that it has no sessions. */
-  private static final long FALLBACK_LASTS = 60 * Nanos.SECOND;
-
   /** Null without a guardian. */
   final Secret guard;
 
@@ -18,7 +15,6 @@ final class Sessions {
   private final boolean isOn;
   private final Map<Timing, Session> current = new HashMap<>();
   private final Set<SessionProof> begun = new HashSet<>();
-  private long fallbackEndsAt = Long.MIN_VALUE;
 
   Sessions(Cell cell, Core.Settings settings) {
     this.cell = cell;
@@ -26,17 +22,14 @@ final class Sessions {
     guard = settings.guard();
   }
 
-  /** Returns the session for an acquire, perhaps not yet begun; or null if it gets none. */
+  /** Returns the session for an acquire, perhaps not yet begun; or null if sessions are off. */
   Session of(Timing timing) {
-    if (!isOn || cell.links.hasNodeWithoutSessions()) {
+    if (!isOn) {
       return null;
     }
     Session session = current.get(timing);
     if (session != null && !session.isOver()) {
       return session;
-    }
-    if (cell.clock.now() < fallbackEndsAt) {
-      return null;
     }
     session = new Session(cell, timing);
     current.put(timing, session);
@@ -55,11 +48,6 @@ final class Sessions {
   void remove(Session session) {
     current.remove(session.timing, session);
     begun.remove(session.proof());
-  }
-
-  /** Notes that the cluster has no sessions. */
-  void fallBack() {
-    fallbackEndsAt = cell.clock.now() + FALLBACK_LASTS;
   }
 
   /** Ends the sessions without a lock or an acquire, and waits this long for each answer. */

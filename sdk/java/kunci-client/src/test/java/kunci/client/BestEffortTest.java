@@ -13,7 +13,7 @@ import org.junit.jupiter.api.function.Executable;
 
 /** Clusters that serve without a quorum. */
 class BestEffortTest {
-  private static final String PRIORITY = "W H version=2 cluster=one agreement=priority";
+  private static final String PRIORITY = "W H version=3 cluster=one agreement=priority";
 
   @Test
   void noAcquireGoesToAClusterWithoutAQuorum() throws IOException {

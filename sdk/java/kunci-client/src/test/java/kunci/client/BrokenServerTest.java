@@ -36,6 +36,23 @@ class BrokenServerTest {
   }
 
   @Test
+  void aServerOfAnOlderProtocolVersionIsUnreachable() throws IOException {
+    try (FakeNode node = FakeNode.answering("H", "W H version=2 cluster=one")) {
+      assertTrue(connectError(node).contains("upgrade the node"));
+    }
+  }
+
+  @Test
+  void aRefusedBeginFailsTheAcquire() throws IOException {
+    try (FakeNode node = FakeNode.answering("B", "E B code=invalid applied=no");
+        Client client = Client.builder().sessions(true).connect(node.endpoint())) {
+      KunciException error = assertThrows(KunciException.class, client.lock("r")::acquire);
+      assertEquals(ErrorKind.INVALID, error.kind());
+      assertEquals(0, node.count("A"));
+    }
+  }
+
+  @Test
   void anEndlessLineEndsTheConnection() throws IOException {
     try (FakeNode node = FakeNode.answering("H", "W H " + "x".repeat(1 << 20))) {
       assertTrue(connectError(node).contains("longer than the protocol allows"));
@@ -183,7 +200,6 @@ class BrokenServerTest {
     FakeNode.Script script =
         line ->
             switch (line.charAt(0)) {
-              case 'H' -> "W H version=3 cluster=one";
               case 'B' -> "B B session=a1 ttl_ms=3600000 age_ms=0 lost=0";
               case 'A' -> FakeNode.usual(line) + " lost=0 end_age_ms=86400000";
               case 'R' ->

@@ -56,7 +56,7 @@ final class FakeNode implements AutoCloseable {
   /** What a good server with free resources says. */
   static String usual(String line) {
     return switch (line.charAt(0)) {
-      case 'H' -> "W H version=2 cluster=one";
+      case 'H' -> "W H version=3 cluster=one";
       case 'A' -> "A A r token=7 ttl_ms=3600000 lease=" + LEASE;
       case 'N' -> "N N r ttl_ms=3600000";
       case 'R' -> "R R r";
