@@ -1,16 +1,4 @@
-//! The current form of every body, line and error code. The node, the client and the command line use only this module.
-//!
-//! A later release may add fields to a body. So match a body with `..`, and build a request by setting the fields of its
-//! [`Default`]:
-//!
-//! ```
-//! let mut request = kunci_api::wire::MoveRequest::default();
-//! request.namespace = "orders".to_owned();
-//! request.to = "east".to_owned();
-//! ```
-//!
-//! The feature `exhaustive` lifts that restriction for kunci's own node and command line. They build bodies with literals, so
-//! that the compiler shows each place that has to set a new field. Other programs must not enable it.
+//! Every body, line and error code that nodes and clients exchange.
 
 mod access;
 mod access_token;
@@ -18,7 +6,7 @@ mod access_view;
 mod acquire;
 mod apply;
 mod audit;
-pub(crate) mod body;
+mod body;
 mod cells;
 mod closure;
 mod cluster;
@@ -32,13 +20,13 @@ mod lease_id;
 mod membership;
 mod mode;
 pub mod native;
-pub(crate) mod number;
+mod number;
 mod policy;
-pub(crate) mod problem;
+mod problem;
 mod protocol;
 mod recent;
 mod release;
-pub(crate) mod replication;
+mod replication;
 mod request;
 mod rule_text;
 mod run_once;

@@ -1,6 +1,6 @@
 //! Checks that the table of fairness has each call of HTTP and of the native protocol. kunci-compat checks the other protocols.
 
-use kunci_api::native::{ClientLine, LineFault};
+use kunci_api::wire::native::{ClientLine, LineFault};
 use serde_json::Value;
 use std::collections::BTreeSet;
 

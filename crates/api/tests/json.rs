@@ -2,13 +2,13 @@
 
 #![expect(clippy::panic, reason = "a test fails by panicking")]
 
-use kunci_api::{
+use kunci_api::wire::{
     AcquireRequest, AcquireSeveralRequest, AddRequest, CallerRequest, CancelRequest, CloseRequest, Code,
     FencingRejectionRequest, ForceReleaseRequest, InitRequest, Invalid, LeaseTransferRequest, PolicyBody,
     PolicyChangeRequest, Problem, ReleaseRequest, RemoveRequest, RenewManyRequest, RenewRequest,
     ReplaceRequest, TransferRequest, parse, resource,
 };
-use kunci_types::{Policy, Revision, Ttl, Wait};
+use kunci_types::{ClusterPolicy, Revision, Ttl, Wait};
 use serde_json::{Value, json};
 
 fn refused(body: &str) -> Problem {
@@ -156,10 +156,10 @@ fn a_proof_is_a_lease_id_or_owner_and_token_and_never_both() {
 fn a_policy_change_names_what_it_changes_and_keeps_the_rest() {
     let body = br#"{"replaces":7,"policy":{"ttlMsMax":60000,"ownerTokenProof":false}}"#;
     let change: PolicyChangeRequest = parse(body).unwrap();
-    let before = Policy::default();
-    let after = change.over(&before);
+    let before = ClusterPolicy::default();
+    let after = change.applied_to(&before);
     assert_eq!(change.replaces().unwrap().get(), 7);
-    assert_eq!(after, Policy { ttl_ms_max: 60_000, owner_token_proof: false, ..before.clone() });
+    assert_eq!(after, ClusterPolicy { ttl_ms_max: 60_000, owner_token_proof: false, ..before.clone() });
 
     let unknown = parse::<PolicyChangeRequest>(br#"{"replaces":7,"policy":{"ttlMax":1}}"#).unwrap_err();
     assert!(unknown.to_string().contains("unknown field `ttlMax`"), "{unknown}");

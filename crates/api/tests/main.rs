@@ -2,7 +2,6 @@
 
 mod errors_page;
 mod fairness;
-mod frozen;
 mod fuzzed_bodies;
 mod http_tables;
 mod json;

@@ -2,11 +2,11 @@
 
 #![expect(clippy::unwrap_used, reason = "strategies make values that are right, and fail by panicking")]
 
-use kunci_api::native::{
+use kunci_api::wire::native::{
     Acquire, Answer, At, ClientLine, Ended, Hello, LINE_BYTES_MAX, Line, LineFault, Op, Outcome, Request,
     Secret, Subject, Tag, WaitFor, Welcome,
 };
-use kunci_api::{
+use kunci_api::wire::{
     Applied, CancelBody, Code, GrantBody, ListedBody, Problem, Proof, ReleaseBody, RenewBody, StatusBody,
     TransferArguments,
 };
@@ -19,7 +19,7 @@ use proptest::prelude::*;
 
 const LEASE: &str = "-_v7-_v7-_v7-_v7-_v7-w";
 
-fn parse(line: &str) -> Result<Line, kunci_api::native::BadLine> {
+fn parse(line: &str) -> Result<Line, kunci_api::wire::native::BadLine> {
     Line::parse(line.as_bytes())
 }
 
@@ -59,7 +59,7 @@ fn requests_are_read_as_the_grammar_has_them() {
     let by_default = Acquire { ttl: None, ..acquire("a", WaitFor::Once) };
     assert_eq!(parse("A a - try").unwrap().request, Request::Acquire(by_default));
 
-    let lease_id = kunci_api::parse_lease_id(LEASE).unwrap();
+    let lease_id = kunci_api::wire::parse_lease_id(LEASE).unwrap();
     let renewed = parse(&format!("N a {LEASE} 60")).unwrap().request;
     assert_eq!(renewed, Request::Renew { key: key("a"), lease_id, ttl: Some(Ttl::from_ms(60_000)) });
     let proof =
@@ -426,15 +426,14 @@ fn an_outcome() -> impl Strategy<Value = Outcome> {
         (any::<u64>(), a_lease(), any::<u64>(), name(128), any::<bool>()).prop_map(
             |(fencing_token, lease, remaining_ms, request_id, repeated)| Outcome::Granted(GrantBody {
                 acquired: true,
-                lease_id: kunci_api::lease_id_text(&lease),
+                lease_id: kunci_api::wire::lease_id_text(&lease),
                 fencing_token,
                 mode: repeated.then(|| "shared".to_owned()),
                 fence_epoch: repeated.then_some(fencing_token / 2),
-                expires_at: None,
                 remaining_ms,
                 request_id,
                 repeated,
-                revision: None,
+                ..GrantBody::default()
             })
         ),
         any::<bool>().prop_map(|already| {
@@ -470,7 +469,13 @@ fn an_outcome() -> impl Strategy<Value = Outcome> {
                 queue_length,
                 ..ListedBody::default()
             };
-            Outcome::Status(Box::new(StatusBody { status, holders: Vec::new(), revision: None }))
+            Outcome::Status(Box::new(StatusBody {
+                status,
+                holders: Vec::new(),
+                revision: None,
+                caller: None,
+                address: None,
+            }))
         }),
         (name(60), some_text()).prop_map(|(leader, request_id)| Outcome::Moved { leader, request_id }),
         (any::<u32>(), some_text(), some_text(), some_text()).prop_map(|(version, cluster, leader, mode)| {

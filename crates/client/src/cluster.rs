@@ -13,12 +13,11 @@ use kunci_api::wire::{
     RaiseLevelBody, RaiseLevelRequest, RemoveBody, RemoveRequest, ReplaceBody, ReplaceRequest, TransferBody,
     TransferRequest,
 };
-use kunci_types::ClusterPolicy;
 use serde::Serialize;
 
 pub use answers::{AddedMember, ChangeEffect, ClusterMember, ClusterStatus, FormedCluster, PolicyInForce};
 pub use kunci_api::wire::AccessToken;
-pub use kunci_types::{LogIndex, NodeId, NodeRole, Policy};
+pub use kunci_types::{ClusterPolicy as Policy, LogIndex, NodeId, NodeRole};
 
 /// A handle to read and change the members and the policy of a cluster. [`Client::cluster`] returns it.
 ///
@@ -194,7 +193,7 @@ impl Cluster {
     pub async fn change_policy(&self, change: impl FnOnce(&mut Policy)) -> Result<PolicyInForce, Error> {
         let PolicyInForce { mut policy, set_at_revision } = self.policy().await?;
         change(&mut policy);
-        let limits = match serde_json::to_value(PolicyBody::from(&ClusterPolicy::from(&policy))) {
+        let limits = match serde_json::to_value(PolicyBody::from(&policy)) {
             Ok(serde_json::Value::Object(limits)) => limits,
             Ok(_) | Err(_) => return Err(Error::invalid("the limits aren't a JSON object".to_owned())),
         };

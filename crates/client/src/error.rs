@@ -3,11 +3,9 @@
 //! An unknown outcome is never reported as a failure.
 
 use crate::lease::state::{Ending, Loss, ending};
-use kunci_api::Problem as FrozenProblem;
 use kunci_api::wire::{Applied, BEST_EFFORT_FIX, Code, Problem};
 use kunci_types::{FencingToken, Quoted, RequestId};
 use std::fmt;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 /// Whether a failed request took effect.
@@ -108,8 +106,6 @@ struct ErrorDetails {
     detail: String,
     /// The error response that it comes from.
     problem: Option<Box<Problem>>,
-    /// The same response in its frozen form, once a program has asked for that.
-    frozen_problem: OnceLock<Box<FrozenProblem>>,
     /// The acquire or transfer that failed.
     request_id: Option<RequestId>,
     /// The cell that owns the resource, if a redirect has named it and it can't be reached.
@@ -129,7 +125,6 @@ impl Error {
             retry,
             detail: detail.into(),
             problem: None,
-            frozen_problem: OnceLock::new(),
             request_id: None,
             unreachable_cell: None,
         }))
@@ -166,11 +161,6 @@ impl Error {
 
     pub(crate) fn problem(&self) -> Option<&Problem> {
         self.0.problem.as_deref()
-    }
-
-    pub(crate) fn frozen_problem(&self) -> Option<&FrozenProblem> {
-        let problem = self.problem()?;
-        Some(self.0.frozen_problem.get_or_init(|| Box::new(problem.clone().into())))
     }
 
     pub(crate) fn request_id(&self) -> Option<&RequestId> {

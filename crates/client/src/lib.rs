@@ -41,8 +41,7 @@
 // lock       `LockRequest`, the acquire, and `HeldLock`
 // client     `Client`, its builder, and elections
 // calls      one function for each call of the server's API
-// frozen     those functions as release 0.3.0 has them
-// blocking, cluster, deprecated, overview, testing, unstable: further public interfaces
+// blocking, cluster, overview, testing, unstable: further public interfaces
 
 pub mod blocking;
 mod calls;
@@ -50,9 +49,7 @@ mod cells;
 mod client;
 pub mod cluster;
 mod context;
-mod deprecated;
 mod error;
-mod frozen;
 mod keeper;
 mod lease;
 mod links;

@@ -6,7 +6,6 @@ pub use crate::calls::PageRequest;
 pub use crate::calls::access::{AskedRight, LeasesOfCaller};
 pub use crate::calls::backup::BackupStream;
 pub use crate::calls::cells::ChangeInCells;
-pub use crate::frozen::{Calls, ClusterCalls, Watch, Watched, problem};
 pub use crate::lease::clock::MovableClock;
 pub use crate::lease::timing::safety_margin;
 pub use crate::network::tls::is_tls_refusal;
@@ -19,7 +18,7 @@ use crate::error::Error;
 use kunci_types::{RequestId, ResourceName};
 use std::time::Duration;
 
-/// The calls with the bodies of [`kunci_api::wire`], which have all fields. Those of the same names above have frozen bodies.
+/// The calls of the HTTP API, with the bodies of [`kunci_api::wire`].
 pub mod wire {
     pub use crate::calls::watch::{Watch, Watched};
     pub use crate::calls::{Calls, ClusterCalls};

@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use crate::fake::{A, Fake, RequestFault};
-use kunci_api::native::Op;
+use kunci_api::wire::native::Op;
 use tempfile::NamedTempFile;
 
 fn set_token(fake: &Fake, file: &NamedTempFile, token: &'static str) {

@@ -4,8 +4,8 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use crate::fake::{A, B, C, Fake, NodeCondition, RequestFault};
-use kunci_api::Code;
-use kunci_api::native::{Acquire, Op, Request, WaitFor};
+use kunci_api::wire::Code;
+use kunci_api::wire::native::{Acquire, Op, Request, WaitFor};
 use kunci_client::{Certainty, Client, Error, ErrorKind, HeldLock, Retry, State, Status};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};

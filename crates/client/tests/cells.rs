@@ -4,9 +4,9 @@
 #![expect(clippy::unwrap_used, reason = "a test helper fails by panicking")]
 
 use crate::fake::{A, B, C, Fake, FakeCells, NodeCondition, RequestFault};
-use kunci_api::native::{Acquire, Op, Request, WaitFor};
-use kunci_api::{Proof, Renewed, parse_lease_id};
-use kunci_client::unstable::Calls;
+use kunci_api::wire::native::{Acquire, Op, Request, WaitFor};
+use kunci_api::wire::{Proof, Renewed, parse_lease_id};
+use kunci_client::unstable::wire::Calls;
 use kunci_client::{Certainty, Client, Code, ErrorKind, ResourceName, State, Status};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};

@@ -4,7 +4,7 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
 use crate::fake::{A, B, Fake, NodeCondition, RequestFault};
-use kunci_api::native::{Op, Request};
+use kunci_api::wire::native::{Op, Request};
 use kunci_client::{Certainty, Client, Ending, ErrorKind, HeldLock, Loss, State};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -48,10 +48,10 @@ async fn no_renewal_follows_a_release() {
     assert_eq!(released.len(), 1_000);
 }
 
-fn lease_of(proof: &kunci_api::Proof) -> &[u8; 16] {
+fn lease_of(proof: &kunci_api::wire::Proof) -> &[u8; 16] {
     match proof {
-        kunci_api::Proof::LeaseId(lease_id) => lease_id.as_bytes(),
-        kunci_api::Proof::OwnerToken { .. } => panic!("the client proves by lease id"),
+        kunci_api::wire::Proof::LeaseId(lease_id) => lease_id.as_bytes(),
+        kunci_api::wire::Proof::OwnerToken { .. } => panic!("the client proves by lease id"),
     }
 }
 

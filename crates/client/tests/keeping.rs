@@ -7,7 +7,7 @@ mod best_effort;
 mod elections;
 
 use crate::fake::{A, B, C, Fake, NodeCondition, RequestFault};
-use kunci_api::native::Op;
+use kunci_api::wire::native::Op;
 use kunci_client::unstable::MovableClock;
 use kunci_client::{Client, Ending, ErrorKind, HeldLock, InDoubt, Loss, State, Status};
 use std::time::Duration;

@@ -8,9 +8,9 @@ mod once;
 
 include!("doc/node.inc");
 
-use kunci_api::{CloseArguments, CloseRequest};
+use kunci_api::wire::{CloseArguments, CloseRequest};
 use kunci_client::blocking::BlockingClient;
-use kunci_client::unstable::Calls;
+use kunci_client::unstable::wire::Calls;
 use kunci_client::{Client, Code, Ending, ErrorKind, Loss, NextHolder, Sharing, Status};
 use kunci_types::{Reason, ResourceName, ResourceScope};
 use std::time::Duration;

@@ -3,7 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
 use crate::fake::{A, B, C, Fake, NodeCondition, RequestFault};
-use kunci_api::native::Op;
+use kunci_api::wire::native::Op;
 use kunci_client::{Certainty, Client, Error, HeldLock};
 use std::time::Duration;
 use tokio::task::JoinHandle;

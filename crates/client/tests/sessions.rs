@@ -10,9 +10,10 @@ mod guardian;
 mod unfinished_work;
 
 use futures::future::try_join_all;
-use kunci_api::{Forced, ListedSessionBody, Proof, parse_session_id};
+use kunci_api::wire::{Forced, ListedSessionBody, Proof, parse_session_id};
 use kunci_client::blocking::BlockingClient;
-use kunci_client::unstable::{Calls, MovableClock};
+use kunci_client::unstable::MovableClock;
+use kunci_client::unstable::wire::Calls;
 use kunci_client::{Client, ClientBuilder, Ending, HeldLock, Loss, State, Status};
 use kunci_harness::{HANG, eventually as until};
 use kunci_types::Reason;

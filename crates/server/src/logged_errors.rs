@@ -40,13 +40,10 @@ impl LoggedErrors {
     pub(crate) fn current(&self) -> Vec<LoggedErrorBody> {
         let mut errors = self.errors();
         errors.retain(|_, (fields, at)| fields.condition.is_some() || kunci_process::since(*at) < KEPT_FOR);
-        let body = |(fields, at): &(LoggedFields, Instant)| {
-            let mut body = LoggedErrorBody::default();
-            body.condition.clone_from(&fields.condition);
-            body.message =
-                fields.message.chars().chain(fields.others.chars()).take(MESSAGE_CHARS_MAX).collect();
-            body.age_ms = u64::try_from(kunci_process::since(*at).as_millis()).unwrap_or(u64::MAX);
-            body
+        let body = |(fields, at): &(LoggedFields, Instant)| LoggedErrorBody {
+            condition: fields.condition.clone(),
+            message: fields.message.chars().chain(fields.others.chars()).take(MESSAGE_CHARS_MAX).collect(),
+            age_ms: u64::try_from(kunci_process::since(*at).as_millis()).unwrap_or(u64::MAX),
         };
         errors.values().map(body).collect()
     }

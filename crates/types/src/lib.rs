@@ -10,8 +10,6 @@ extern crate alloc;
 
 mod access;
 mod caller;
-mod deprecated;
-mod frozen;
 mod host;
 mod ids;
 mod key;
@@ -34,8 +32,6 @@ pub use access::{
     CallerName, Credentials, Identity, RoleName, ShownToken,
 };
 pub use caller::{AccessTokenKind, AccessTokenRecord, CallerLimits, CallerRecord};
-pub use deprecated::AgreementName;
-pub use frozen::Policy;
 pub use host::{host_of, is_this_machine};
 pub use ids::{Attempt, Caller, ClosureId, LeaseId, Owner, Reason, RequestId};
 pub use key::{KeyValue, SessionId, ValueForm};

@@ -4,7 +4,6 @@ use crate::time::{CloseFor, LockDelay, Ttl, Wait};
 
 /// The limits that every replica applies alike; changed only by a command in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ClusterPolicy {
     /// Shortest lease, in ms.
     pub ttl_ms_min: u64,

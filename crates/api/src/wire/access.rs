@@ -67,7 +67,6 @@ fn replaced(replaces: Option<u64>) -> Result<Option<Revision>, Invalid> {
 /// What one rule allows: rights, and the resources that they are for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct RuleBody {
     /// `lock`, `read`, `force`, `audit`; and for the whole cluster `policy`, `access`, `cluster`, `monitor`, `backup`.
     #[schema(min_items = 1, example = json!(["lock", "read"]))]
@@ -137,7 +136,6 @@ pub fn access_scope(prefix: Option<&str>, resource: Option<&str>) -> Result<Reso
 /// The limits of one caller. Where a limit is left out, the one in the cluster's policy applies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct LimitsBody {
     /// The most leases that it may hold.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
@@ -156,7 +154,6 @@ pub struct LimitsBody {
 /// Create or replace a caller.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct CallerRequest {
     /// The `accessRevision` that this change is based on. If access has changed since, the request is refused.
     /// Without it, the change is unconditional.
@@ -204,7 +201,6 @@ fn note(text: Option<&str>) -> Result<Option<AccessNote>, Invalid> {
 /// Create or replace a role.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct RoleRequest {
     /// The `accessRevision` that this change is based on. If access has changed since, the request is refused.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
@@ -233,7 +229,6 @@ impl RoleRequest {
 /// Register an access token that the client has generated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct AccessTokenRequest {
     /// The caller that it authenticates.
     #[schema(min_length = 1, max_length = 128)]
@@ -320,7 +315,6 @@ impl From<AccessMode> for ModeBody {
 /// Set the access mode: whether clients must authenticate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ModeRequest {
     /// The access mode to put in force.
     pub mode: ModeBody,
@@ -336,7 +330,6 @@ impl ModeRequest {
 /// The first access token of a new cluster, for its caller `admin`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct AdminTokenRequest {
     /// Its id: the 16 hexadecimal digits after `kunci_` in the token.
     #[schema(min_length = 16, max_length = 16)]

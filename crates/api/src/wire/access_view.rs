@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 /// The state of access control: the mode, and all callers, roles and access tokens.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct AccessBody {
     /// The access mode: whether clients must authenticate.
     pub mode: ModeBody,
@@ -25,7 +24,6 @@ pub struct AccessBody {
 
 /// A named client of the cluster, with what it may do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct CallerBody {
     /// Its name.
     pub caller: String,
@@ -43,7 +41,6 @@ pub struct CallerBody {
 
 /// A named set of access rules, which callers share.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct RoleBody {
     /// Its name.
     pub role: String,
@@ -54,7 +51,6 @@ pub struct RoleBody {
 /// An access token, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct AccessTokenBody {
     /// Its id: the 16 hexadecimal digits after `kunci_` in the token.
     pub id: String,
@@ -75,7 +71,6 @@ pub struct AccessTokenBody {
 /// The response to a change of access control, also if there was nothing to change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct AccessChangeBody {
     /// The revision of the last change of access control.
     pub access_revision: u64,
@@ -88,7 +83,6 @@ pub struct AccessChangeBody {
 /// The caller that a client is authenticated as.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct WhoAmIBody {
     /// The caller that its credentials prove; none for a client without any, where that is allowed.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -118,7 +112,6 @@ pub struct WhoAmIBody {
 
 /// Whether a caller may do something.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct AccessCheckBody {
     /// Whether a rule allows it.
     pub allowed: bool,

@@ -11,7 +11,6 @@ use utoipa::ToSchema;
 /// Change roles, callers and the policy: all of them, or none.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ApplyRequest {
     /// The `accessRevision` that this change is based on. If access has changed since, the request is refused.
     #[serde(deserialize_with = "whole")]

@@ -24,7 +24,6 @@ macro_rules! record {
         /// One line of the audit log. A field is left out if it doesn't apply to the record's kind, or isn't known.
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
         #[serde(rename_all = "camelCase")]
-        #[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
         pub struct AuditRecord {
             /// What happened: `granted`, `renewed`, `released`, `expired`, `forced`, `abandoned`, `transferred`, `closed`,
             /// `opened`, `denied`, `policy_changed`, `access_changed`, `revision_raised`, `members_changed`,
@@ -129,7 +128,6 @@ record! {
 /// Records of one node's audit log, newest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct AuditBody {
     /// The records, newest first.
     pub records: Vec<AuditRecord>,
@@ -146,7 +144,6 @@ pub struct AuditBody {
 /// A part of one node's audit log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct AuditScanBody {
     /// The matching records, in the order of the scan.
     pub records: Vec<AuditRecord>,

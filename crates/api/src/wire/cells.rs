@@ -16,7 +16,6 @@ pub const REASON_CROSS_CELL: &str = "cross_cell";
 /// A federation. For a cluster that belongs to none, all lists are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct CellsBody {
     /// The federation's id.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -51,7 +50,6 @@ impl CellsBody {
 /// A cluster that owns a part of the names of a federation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct CellBody {
     /// Unique in the federation; it never changes.
     pub name: String,
@@ -84,7 +82,6 @@ pub struct CellBody {
 /// The owner of some slots of a namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct PlacementBody {
     /// The part of the names before their first slash.
     pub namespace: String,
@@ -99,7 +96,6 @@ pub struct PlacementBody {
 /// A move that is under way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct MoveBody {
     /// The part of the names before their first slash.
     pub namespace: String,
@@ -126,7 +122,6 @@ pub struct MoveBody {
 /// Move a namespace, or some of its slots, to a cell. Slots that are there or on their way there are left as they are.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct MoveRequest {
     /// The namespace: the part of a resource name before its first `/`.
     pub namespace: String,
@@ -144,7 +139,6 @@ pub struct MoveRequest {
 /// Abort the moves of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct AbortMoveRequest {
     /// The part of the names before their first slash.
     pub namespace: String,
@@ -152,7 +146,6 @@ pub struct AbortMoveRequest {
 
 /// The moves of a namespace that are under way.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct MovesBody {
     /// Each with its source, its target and its phase.
     pub moves: Vec<MoveBody>,
@@ -160,7 +153,6 @@ pub struct MovesBody {
 
 /// What a move would do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct MovePreviewsBody {
     /// One for each cell that would give up slots.
     pub moves: Vec<MovePreviewBody>,
@@ -169,7 +161,6 @@ pub struct MovePreviewsBody {
 /// What one cell would send in a move.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct MovePreviewBody {
     /// The name of the source.
     pub from: String,
@@ -192,7 +183,6 @@ pub struct MovePreviewBody {
 /// Remove a cell that owns nothing, or give up one that is lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct RemoveCellRequest {
     /// The name of the cell.
     pub name: String,
@@ -206,7 +196,6 @@ pub struct RemoveCellRequest {
 
 /// How far the removal of a cell has come.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct CellRemovalBody {
     /// `owning` while it owns slots, and `relaying` while leases that it has granted are held; then nothing has changed.
     /// `leaving` until all other cells have agreed, and then `removed`.
@@ -219,7 +208,6 @@ pub struct CellRemovalBody {
 
 /// Where the other cells serve clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct CellAddressesBody {
     /// For each cell, the addresses of its members.
     pub cells: Vec<Vec<String>>,
@@ -227,7 +215,6 @@ pub struct CellAddressesBody {
 
 /// A cluster that can join a federation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct CandidateBody {
     /// Its id, members and revision, as a text for `POST /cells/add`.
     pub candidate: String,
@@ -236,7 +223,6 @@ pub struct CandidateBody {
 /// Add a cluster to the federation, or put it in place of a lost cell. A cluster that belongs to no federation becomes the root of a new one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct AddCellRequest {
     /// The name of the cell: 1 to 32 lower-case letters, digits and dashes.
     pub name: String,
@@ -257,7 +243,6 @@ pub struct AddCellRequest {
 /// The response of `POST /cells/add`, and the request of `POST /cells/join` to the added cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct InvitationBody {
     /// The federation's cells, as a text. It has no secret.
     pub invitation: String,

@@ -80,7 +80,6 @@ impl From<&CloseArguments> for CloseRequest {
 /// A closure that is in force: a maintenance block that stops new grants.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ClosureBody {
     /// The name by which an operator ends the closure.
     pub id: String,
@@ -102,7 +101,6 @@ pub struct ClosureBody {
 
 /// The closures that the caller may read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ClosuresBody {
     /// In order of id.
     pub closures: Vec<ClosureBody>,
@@ -112,7 +110,6 @@ pub struct ClosuresBody {
 
 /// The closure is in force.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ClosedBody {
     /// `true`.
     pub closed: bool,
@@ -124,7 +121,6 @@ pub struct ClosedBody {
 
 /// The closure has ended, or the resource is open again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct OpenedBody {
     /// `true`.
     pub opened: bool,

@@ -9,7 +9,6 @@ use utoipa::ToSchema;
 /// The cluster as this node knows it; no quorum was asked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ClusterBody {
     /// The cluster's id: 32 hexadecimal digits. `null` for a node that belongs to no cluster yet.
     pub cluster_id: Option<String>,
@@ -103,7 +102,6 @@ impl ClusterBody {
 /// One member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct NodeBody {
     /// Its number, from 1; 0 for a node of no cluster.
     pub id: u64,
@@ -157,7 +155,6 @@ impl NodeBody {
 
 /// The process runs and answers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct LiveBody {
     /// `true`.
     pub live: bool,
@@ -167,7 +164,6 @@ pub struct LiveBody {
 
 /// The node answers requests about locks, by itself or through the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ReadyBody {
     /// `true`.
     pub ready: bool,

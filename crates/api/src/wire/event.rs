@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 /// One ownership or queue event.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct EventBody {
     /// Its number, 1 to 2^53 − 1: also the id of the Server-Sent Event.
     pub revision: u64,
@@ -79,7 +78,6 @@ pub struct EventBody {
 /// What happened to one resource, as far back as events are kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct HistoryBody {
     /// The resource's name.
     pub resource: String,

@@ -36,7 +36,6 @@ impl RaiseLevelRequest {
 /// The cluster is at the feature level that was asked for, or above it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct RaiseLevelBody {
     /// The level in force.
     pub feature_level: u32,

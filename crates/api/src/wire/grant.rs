@@ -11,7 +11,6 @@ use utoipa::ToSchema;
 /// The lock was granted. `Debug` hides the secrets.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct GrantBody {
     /// `true`.
     pub acquired: bool,
@@ -82,7 +81,6 @@ impl fmt::Debug for GrantBody {
 /// The request is still in the queue. The HTTP call has reached its time limit, so the client has to call again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct QueuedBody {
     /// `false`.
     pub acquired: bool,
@@ -99,7 +97,6 @@ pub struct QueuedBody {
 /// The lease was renewed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct RenewBody {
     /// `true`.
     pub renewed: bool,
@@ -124,7 +121,6 @@ pub struct RenewBody {
 
 /// The answers for many leases, in the order of the request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct RenewManyBody {
     /// One for each lease.
     pub results: Vec<RenewResult>,
@@ -135,7 +131,6 @@ pub struct RenewManyBody {
 /// The answer for one lease of many.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct RenewResult {
     /// The name that the request gave for this lease.
     pub resource: String,
@@ -164,7 +159,6 @@ pub struct RenewResult {
 
 /// The holder's call ended the lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ReleaseBody {
     /// `true`.
     pub released: bool,
@@ -179,7 +173,6 @@ pub struct ReleaseBody {
 
 /// The request is cancelled, and no grant follows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct CancelBody {
     /// `true`.
     pub cancelled: bool,
@@ -195,7 +188,6 @@ pub struct CancelBody {
 /// What became of a request that was to be cancelled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(untagged)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub enum CancelAnswer {
     /// No grant follows.
     Cancelled(CancelBody),
@@ -206,7 +198,6 @@ pub enum CancelAnswer {
 /// The operator's call ended the lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ForceReleaseBody {
     /// `true`.
     pub released: bool,

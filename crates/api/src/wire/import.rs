@@ -15,7 +15,6 @@ pub const REASON_IMPORT: &str = "import";
 /// One step of the import that `system` and `prefixes` identify. Each step may be repeated.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ImportRequest {
     /// The kind of the old server.
     pub system: OldSystem,
@@ -67,7 +66,6 @@ pub enum ImportStep {
 /// A record, as the old server has it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub enum ImportItem {
     /// A key of Redis.
     Redis(RedisItem),
@@ -82,7 +80,6 @@ pub enum ImportItem {
 /// A key of Redis.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct RedisItem {
     /// The number of its database.
     pub database: u8,
@@ -99,7 +96,6 @@ pub struct RedisItem {
 /// A key of etcd.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct EtcdItem {
     /// Its name.
     pub key: Base64Bytes,
@@ -118,7 +114,6 @@ pub struct EtcdItem {
 /// A lease of etcd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct LeaseItem {
     /// Its id, which needs all 64 bits.
     pub number: i64,
@@ -129,7 +124,6 @@ pub struct LeaseItem {
 /// A persistent znode.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ZnodeItem {
     /// Its whole path.
     pub path: String,
@@ -168,7 +162,6 @@ impl fmt::Debug for Base64Bytes {
 
 /// An import after a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ImportBody {
     /// How far it has come.
     pub phase: ImportPhase,
@@ -197,7 +190,6 @@ pub enum ImportPhase {
 /// What the policy leaves for an import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ImportRoomBody {
     /// The longest TTL of a key or lease.
     pub ttl_ms: u64,
@@ -214,7 +206,6 @@ pub struct ImportRoomBody {
 /// Asks every node which clients of an import's names have come to it.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ArrivalsRequest {
     /// The kind of the old server.
     pub system: OldSystem,
@@ -230,7 +221,6 @@ pub struct ArrivalsRequest {
 /// What one attempt to import leaves for the next. Nodes keep it in memory only.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ImportMemo {
     /// The switch may have cut off holders of ZooKeeper locks. For one session timeout, the nodes then don't tell a client that its
     /// session is unknown, so that it can still resume the session at the old server.
@@ -255,7 +245,6 @@ pub struct ImportMemo {
 /// A client or a lease that has used an imported name at the old server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct OldHolder {
     /// The address of a Redis client, or the id of an etcd lease. It is empty for ZooKeeper. `lock` marks a lock that `--abort` checks.
     pub id: String,
@@ -268,7 +257,6 @@ pub struct OldHolder {
 /// Another import from the same kind of server, which has finished.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct EarlierImport {
     /// One of its prefixes.
     pub prefix: String,
@@ -279,7 +267,6 @@ pub struct EarlierImport {
 /// What the nodes have seen of the clients of an import's names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ArrivalsBody {
     /// The nodes that have answered.
     pub nodes: Vec<NodeArrivals>,
@@ -292,7 +279,6 @@ pub struct ArrivalsBody {
 /// What one node has seen since its start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct NodeArrivals {
     /// The node's id.
     pub node_id: u64,
@@ -324,7 +310,6 @@ pub struct NodeArrivals {
 /// A request that only the unfinished import kept from being served.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct AcceptedClient {
     /// The prefix that it was about.
     pub prefix: String,
@@ -337,7 +322,6 @@ pub struct AcceptedClient {
 /// A client that a node turned away.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct RefusedClient {
     /// Its address.
     pub client: String,

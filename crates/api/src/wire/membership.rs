@@ -92,7 +92,6 @@ impl InitRequest {
 /// The cluster is formed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct InitBody {
     /// Its id: 32 hexadecimal digits.
     pub cluster_id: String,
@@ -133,7 +132,6 @@ impl AddRequest {
 /// The node is a member. It begins as a learner, without a vote, and becomes a voter once it has caught up with the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct AddBody {
     /// The id that the cluster has given to the new member.
     pub node_id: u64,
@@ -174,7 +172,6 @@ impl ReplaceRequest {
 /// The new node is a learner, without a vote. Once it has caught up with the log, it replaces the old member in one step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ReplaceBody {
     /// The new node's id.
     pub node_id: u64,
@@ -220,7 +217,6 @@ impl RemoveRequest {
 /// The node is no longer a member, and its id is never used again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct RemoveBody {
     /// `true`.
     pub removed: bool,
@@ -258,7 +254,6 @@ impl TransferRequest {
 
 /// Another member leads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct TransferBody {
     /// Its id.
     pub leader: u64,

@@ -14,7 +14,6 @@ macro_rules! policy {
         /// The limits in force. Intervals are in ms, up to 366 days; counts go up to 2^32.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
         #[serde(rename_all = "camelCase")]
-        #[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
         pub struct PolicyBody {
             $($(#[doc = $doc])+ pub $field: u64,)*
             /// Whether `clientId` and `fencingToken` renew and release in place of the lease id. Anyone who may read
@@ -66,12 +65,8 @@ macro_rules! policy {
 
         impl From<&PolicyBody> for ClusterPolicy {
             fn from(body: &PolicyBody) -> Self {
-                let mut policy = Self::default();
-                $(policy.$field = body.$field;)*
-                policy.owner_token_proof = body.owner_token_proof;
-                policy.keys_without_end = body.keys_without_end;
-                policy.keys_without_end_max = body.keys_without_end_max;
-                policy
+                let PolicyBody { owner_token_proof, keys_without_end, keys_without_end_max, .. } = *body;
+                Self { $($field: body.$field,)* owner_token_proof, keys_without_end, keys_without_end_max }
             }
         }
 
@@ -137,7 +132,6 @@ policy! {
 /// The policy in force.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct PolicyAnswer {
     /// The limits.
     pub policy: PolicyBody,

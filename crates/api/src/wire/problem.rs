@@ -11,7 +11,6 @@ use utoipa::ToSchema;
 /// An error response: what went wrong, and whether the request took effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct Problem {
     /// `urn:kunci:error:` and the code.
     #[serde(rename = "type")]

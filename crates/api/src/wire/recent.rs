@@ -6,7 +6,6 @@ use utoipa::ToSchema;
 /// A node's errors, and how its metrics have changed within the periods of the alert rules. No period begins before its start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct RecentBody {
     /// The logged errors whose condition lasts, and the others of the last hour.
     pub errors: Vec<LoggedErrorBody>,
@@ -43,7 +42,6 @@ pub struct RecentBody {
 /// The last error that a node logged at one place in its code.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct LoggedErrorBody {
     /// The name of the condition, such as `tls_files`, if the node can tell that it still lasts.
     #[serde(skip_serializing_if = "Option::is_none")]

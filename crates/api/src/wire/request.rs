@@ -336,7 +336,6 @@ impl From<&FencingRejection> for FencingRejectionRequest {
 
 /// The report was recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct FencingRejectionBody {
     /// `true`.
     pub recorded: bool,

@@ -159,7 +159,6 @@ impl ForceEndRequest {
 /// The session has begun, or was kept.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct KeptBody {
     /// Its public id.
     pub session_id: String,
@@ -181,7 +180,6 @@ pub struct KeptBody {
 /// One page of the leases of your own session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct SessionTokensBody {
     /// Their tokens, in ascending order.
     pub fencing_tokens: Vec<u64>,
@@ -196,7 +194,6 @@ pub struct SessionTokensBody {
 
 /// The session is over.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct SessionEndedBody {
     /// Always `true`.
     pub ended: bool,
@@ -211,7 +208,6 @@ pub struct SessionEndedBody {
 
 /// No session with the guard is left.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct GuardEndedBody {
     /// How many this call has ended.
     pub sessions: u64,
@@ -224,7 +220,6 @@ pub struct GuardEndedBody {
 /// The response to a [`SessionRequest`] that wasn't refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub enum SessionBody {
     /// To a beginning or a keep.
     Kept(KeptBody),

@@ -6,7 +6,6 @@ use utoipa::ToSchema;
 /// A session as lists show it, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ListedSessionBody {
     /// Its public id.
     pub session_id: String,
@@ -36,7 +35,6 @@ pub struct ListedSessionBody {
 
 /// One page of sessions, in order of id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct SessionsBody {
     /// One page of the list.
     pub sessions: Vec<ListedSessionBody>,
@@ -50,7 +48,6 @@ pub struct SessionsBody {
 
 /// A session, with one page of its leases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct SessionStatusBody {
     /// What a list shows of this session.
     #[serde(flatten)]
@@ -68,7 +65,6 @@ pub struct SessionStatusBody {
 /// A lease that its session keeps alive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct SessionLeaseBody {
     /// Its resource; of several, the first in order of name.
     pub resource: String,

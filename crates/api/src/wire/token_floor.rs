@@ -42,7 +42,6 @@ impl TokenFloorRequest {
 
 /// All later tokens are above the floor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct TokenFloorBody {
     /// Whether that was so before.
     pub already: bool,

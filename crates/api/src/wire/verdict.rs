@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 /// Whether the cluster grants locks, as far as this node knows. No quorum was asked. In a federation it is about one cell.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct VerdictBody {
     /// Whether a free resource is granted to a caller that has the right, and is within its own limits.
     pub granting: bool,
@@ -22,7 +21,6 @@ pub struct VerdictBody {
 /// One reason or warning of a verdict.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct NoticeBody {
     /// A stable word for programs. A later release may add codes: show the message of a code that you don't know.
     pub code: String,
@@ -40,7 +38,6 @@ pub struct NoticeBody {
 
 /// Why a cluster grants no lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum VerdictReason {
     /// The node belongs to no cluster yet.
     NoCluster,
@@ -106,7 +103,6 @@ impl VerdictReason {
 
 /// The kinds of a verdict's warnings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum VerdictWarning {
     /// A member is silent, or its disk doesn't answer.
     NodeDown,

@@ -13,7 +13,6 @@ pub const WITHOUT_END_MS: u64 = 366 * 24 * 3_600_000;
 /// The status of one resource, held or free. Where many hold it, "the current lease" is the oldest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ListedBody {
     /// The resource's name.
     pub resource: String,
@@ -96,7 +95,6 @@ pub struct ListedBody {
 
 /// The status of one resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct StatusBody {
     /// Who holds the resource, and how many wait.
     #[serde(flatten)]
@@ -121,7 +119,6 @@ pub struct StatusBody {
 /// One of the leases of a resource that is held shared or by permits.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct HolderBody {
     /// Its owner.
     pub holder: String,
@@ -153,7 +150,6 @@ pub struct HolderBody {
 
 /// One page of resources, in order of name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct ListBody {
     /// The resources that are held, in a lock-delay or waited for.
     pub locks: Vec<ListedBody>,
@@ -171,7 +167,6 @@ pub struct ListBody {
 
 /// The waiters of a resource, in order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct QueueBody {
     /// The resource's name.
     pub resource: String,
@@ -184,7 +179,6 @@ pub struct QueueBody {
 /// A request in the queue of a resource.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct WaiterBody {
     /// Who waits.
     pub owner: String,

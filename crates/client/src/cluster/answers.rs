@@ -1,7 +1,7 @@
 //! The types that the calls about members and the policy return.
 
 use kunci_api::wire::{AddBody, ClusterBody, InitBody, NodeBody, PolicyAnswer, RemoveBody};
-use kunci_types::{ClusterPolicy, LogIndex, NodeId, NodeRole, Policy};
+use kunci_types::{ClusterPolicy, LogIndex, NodeId, NodeRole};
 use std::borrow::Cow;
 
 /// A cluster as one node knows it.
@@ -154,16 +154,13 @@ impl ChangeEffect {
 #[non_exhaustive]
 pub struct PolicyInForce {
     /// The limits that the cluster checks each new request against.
-    pub policy: Policy,
+    pub policy: ClusterPolicy,
     /// The revision at which they were set; 0 for the defaults.
     pub set_at_revision: u64,
 }
 
 impl PolicyInForce {
     pub(super) fn read(body: &PolicyAnswer) -> Self {
-        Self {
-            policy: Policy::from(&ClusterPolicy::from(&body.policy)),
-            set_at_revision: body.policy_revision,
-        }
+        Self { policy: ClusterPolicy::from(&body.policy), set_at_revision: body.policy_revision }
     }
 }

@@ -77,8 +77,6 @@ impl Decision {
             Request::Cancel { .. } => match json(&body)? {
                 CancelAnswer::Cancelled(body) => Self::Cancelled(body),
                 CancelAnswer::Granted(grant) => Self::Granted(Box::new(grant)),
-                #[allow(unreachable_patterns, reason = "reachable without kunci-api's feature `exhaustive`")]
-                _ => return Err("the answer is of no known kind".to_owned()),
             },
             Request::Session(request) => Self::Session(Box::new(match SessionOp::of(request) {
                 SessionOp::Begin | SessionOp::Keep => SessionBody::Kept(json(&body)?),

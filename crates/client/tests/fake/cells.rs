@@ -2,7 +2,7 @@
 
 use super::{A, B, C, Fake};
 use futures::future::BoxFuture;
-use kunci_api::native::OwningCell;
+use kunci_api::wire::native::OwningCell;
 use kunci_client::{Client, ClientBuilder};
 use kunci_process::{Host, SimulatedNetwork, Stream};
 use kunci_types::SlotRange;

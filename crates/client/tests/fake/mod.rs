@@ -9,7 +9,7 @@ mod node;
 mod table;
 
 use futures::future::BoxFuture;
-use kunci_api::native::{AnnouncedLeader, Op, OwningCell, Request};
+use kunci_api::wire::native::{AnnouncedLeader, Op, OwningCell, Request};
 use kunci_client::{Client, ClientBuilder};
 use kunci_process::{Host, Process, SimulatedNetwork, Stream};
 use node::serve;

@@ -2,11 +2,11 @@
 
 use super::table::{Reply, Table};
 use super::{Fake, NodeCondition, ReceivedRequest, RequestFault};
-use kunci_api::native::{
+use kunci_api::wire::native::{
     Answer, At, CellFields, Ended, Hello, Line, Op, Outcome, OwningCell, Request, Secret, ServerLine,
     Subject, Welcome,
 };
-use kunci_api::{Code, Problem, REASON_MOVING, REASON_WRONG_CELL};
+use kunci_api::wire::{Code, Problem, REASON_MOVING, REASON_WRONG_CELL};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream, split};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};

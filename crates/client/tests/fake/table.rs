@@ -2,8 +2,8 @@
 
 use super::Fixture;
 use super::node::refused;
-use kunci_api::native::{Acquire, Answer, Outcome, Request, Subject, Tag, WaitFor};
-use kunci_api::{
+use kunci_api::wire::native::{Acquire, Answer, Outcome, Request, Subject, Tag, WaitFor};
+use kunci_api::wire::{
     CancelBody, Code, GrantBody, ListedBody, Problem, Proof, ReleaseBody, RenewBody, StatusBody,
     TransferArguments, lease_id_text,
 };
@@ -24,7 +24,7 @@ pub(crate) struct Reply {
 
 impl Reply {
     pub(super) fn to_nobody() -> Self {
-        let subject = Subject { op: kunci_api::native::Op::Ping, key: None };
+        let subject = Subject { op: kunci_api::wire::native::Op::Ping, key: None };
         Self { answers: mpsc::unbounded_channel().0, subject, tag: None }
     }
 }
@@ -179,6 +179,8 @@ impl Table {
             request_id: lease.request_id.clone(),
             repeated,
             revision: None,
+            lost_count: None,
+            end_age_ms: None,
         }))
     }
 
@@ -309,7 +311,13 @@ impl Table {
                 ..ListedBody::default()
             },
         };
-        Outcome::Status(Box::new(StatusBody { status, holders: Vec::new(), revision: None }))
+        Outcome::Status(Box::new(StatusBody {
+            status,
+            holders: Vec::new(),
+            revision: None,
+            caller: None,
+            address: None,
+        }))
     }
 }
 

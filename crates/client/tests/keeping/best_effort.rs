@@ -1,7 +1,7 @@
 //! A cluster without a quorum gives locks only to a client that accepts this.
 
 use crate::fake::{A, Fake, RequestFault};
-use kunci_api::native::{Op, Request};
+use kunci_api::wire::native::{Op, Request};
 use kunci_client::{Certainty, Code, Retry};
 
 fn become_best_effort(fake: &Fake) {

@@ -3,7 +3,7 @@
 use crate::fake::{Fake, NodeCondition};
 use crate::keeping::s;
 use futures::FutureExt as _;
-use kunci_api::native::Op;
+use kunci_api::wire::native::Op;
 use kunci_client::unstable::MovableClock;
 use kunci_client::{ErrorKind, InDoubt, Leader};
 use std::future::pending;

@@ -2,7 +2,7 @@
 
 use crate::fake::{Fake, NodeCondition, RequestFault};
 use crate::kinds::s;
-use kunci_api::native::Op;
+use kunci_api::wire::native::Op;
 use kunci_client::{Certainty, Code, Ending, ErrorKind, Loss, State};
 use tokio::time::{sleep, timeout};
 

@@ -1,9 +1,10 @@
 //! Two real cells: what a node forwards over HTTP, which the conformance scenarios don't use for locks.
 
 use super::{TTL, builder, is_held, keep_once, lease_counts, node, take, until};
-use kunci_api::{AddCellRequest, MoveRequest};
+use kunci_api::wire::{AddCellRequest, MoveRequest};
 use kunci_client::Client;
-use kunci_client::unstable::{Calls, MovableClock, PageRequest};
+use kunci_client::unstable::wire::Calls;
+use kunci_client::unstable::{MovableClock, PageRequest};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -18,7 +19,7 @@ fn with_two_cells(test: impl AsyncFnOnce(String)) {
             until("it has its feature level", async || calls.cell_candidate().await.is_ok()).await;
         }
         let (name, candidate) = ("eu".to_owned(), at_eu.cell_candidate().await?.candidate);
-        let add = AddCellRequest { name: name.clone(), candidate, root_name: None, replace: false };
+        let add = AddCellRequest { name: name.clone(), candidate, ..AddCellRequest::default() };
         at_eu.join_cells(&at_root.add_cell(&add).await?).await?;
         let moved = MoveRequest { namespace: name.clone(), slots: None, to: name, only_if_free: true };
         until("the target is ready", async || at_root.move_slots(&moved).await.is_ok()).await;

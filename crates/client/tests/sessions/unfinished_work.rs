@@ -3,7 +3,8 @@
 use super::{HANG, TTL, builder, is_held, keep_once, node, take, until};
 use futures::FutureExt as _;
 use kunci_client::blocking::BlockingClient;
-use kunci_client::unstable::{Calls, MovableClock};
+use kunci_client::unstable::MovableClock;
+use kunci_client::unstable::wire::Calls;
 use kunci_client::{Client, Code, Error, ErrorKind, HeldLock, Loss, State, Status};
 use serde_json::json;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -117,7 +118,7 @@ fn close_does_not_release_a_lock_that_has_reached_its_hold_limit() {
         // This lock has the default limit, and shows when the keeps are answered.
         let other = take(&client, "q").await;
         let calls = Calls::of(&client);
-        let before = serde_json::to_value(calls.whole_policy(None).await?)?;
+        let before = serde_json::to_value(calls.cluster().policy().await?)?;
         let limits = json!({ "ttlMsMax": TTL.as_millis(), "totalHoldMsMax": TTL.as_millis() });
         let change = json!({ "replaces": before["policyRevision"], "policy": limits });
         calls.change_policy(&serde_json::from_value(change)?).await?;

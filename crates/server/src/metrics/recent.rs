@@ -32,22 +32,23 @@ impl RecentSamples {
         let increase = |period: usize, total: fn(&RecentBody) -> u64| {
             total(now).saturating_sub(total(samples.get(period).or(samples.back()).unwrap_or(now)))
         };
-        let mut body = RecentBody::default();
-        body.leader_changes = increase(10 * MINUTE, |at| at.leader_changes);
-        body.renew_requests = increase(MINUTE, |at| at.renew_requests);
-        body.renew_requests_failed = increase(MINUTE, |at| at.renew_requests_failed);
-        body.renewals = increase(MINUTE, |at| at.renewals);
-        body.renewals_lost = increase(MINUTE, |at| at.renewals_lost);
-        body.expiries = increase(MINUTE, |at| at.expiries);
-        body.waiters_added = increase(MINUTE / 2, |at| at.waiters_added);
-        body.syncs = increase(MINUTE, |at| at.syncs);
-        body.slow_syncs = increase(MINUTE, |at| at.slow_syncs);
-        body.disk_bytes_filled = increase(30 * MINUTE, |at| at.disk_bytes_filled);
-        body.fencing_rejections = increase(5 * MINUTE, |at| at.fencing_rejections);
-        body.merges = increase(10 * MINUTE, |at| at.merges);
-        body.digests_differed = increase(10 * MINUTE, |at| at.digests_differed);
-        body.clocks_disagreed_ms = increase(30 * MINUTE, |at| at.clocks_disagreed_ms);
-        body
+        RecentBody {
+            errors: Vec::new(),
+            leader_changes: increase(10 * MINUTE, |at| at.leader_changes),
+            renew_requests: increase(MINUTE, |at| at.renew_requests),
+            renew_requests_failed: increase(MINUTE, |at| at.renew_requests_failed),
+            renewals: increase(MINUTE, |at| at.renewals),
+            renewals_lost: increase(MINUTE, |at| at.renewals_lost),
+            expiries: increase(MINUTE, |at| at.expiries),
+            waiters_added: increase(MINUTE / 2, |at| at.waiters_added),
+            syncs: increase(MINUTE, |at| at.syncs),
+            slow_syncs: increase(MINUTE, |at| at.slow_syncs),
+            disk_bytes_filled: increase(30 * MINUTE, |at| at.disk_bytes_filled),
+            fencing_rejections: increase(5 * MINUTE, |at| at.fencing_rejections),
+            merges: increase(10 * MINUTE, |at| at.merges),
+            digests_differed: increase(10 * MINUTE, |at| at.digests_differed),
+            clocks_disagreed_ms: increase(30 * MINUTE, |at| at.clocks_disagreed_ms),
+        }
     }
 }
 

@@ -7,7 +7,6 @@ use crate::wire::view::StatusBody;
 
 /// A line that a server sends.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct Answer {
     /// The request that it answers; `None` if the operation and key of that line couldn't be read.
     pub subject: Option<Subject>,
@@ -30,7 +29,6 @@ pub struct At {
 
 /// What a response says, with the letter that its line begins with. The bodies are the same types as for HTTP.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub enum Outcome {
     /// `A`: the resource is the caller's.
     Granted(GrantBody),

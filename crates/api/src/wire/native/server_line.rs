@@ -20,7 +20,6 @@ pub(super) const LINE_END_BYTES_MAX: usize = 64;
 
 /// One line from a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub enum ServerLine {
     /// A line of every version. A grant in a session has further fields.
     Lock(Answer, Option<SessionGrant>),
@@ -57,7 +56,6 @@ pub struct OwningCell {
 
 /// The response to a request about a session.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(any(doc, not(feature = "exhaustive")), non_exhaustive)]
 pub struct SessionAnswer {
     /// The operation of the request.
     pub op: SessionOp,

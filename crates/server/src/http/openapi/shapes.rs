@@ -5,7 +5,7 @@
 //! because they can change.
 
 use kunci_types::{AccessRight, LockSet, ModeName, Permits, Revision};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 /// Text without control characters, and without white space at its ends.
 const NAME: &str = r"^[^\x00-\x20\x7f-\xa0]([^\x00-\x1f\x7f-\x9f]*[^\x00-\x20\x7f-\xa0])?$";
@@ -107,36 +107,6 @@ pub(super) fn complete(document: &mut Value) {
     complete_sessions(document);
     complete_import(document);
     complete_cells(document);
-    keep_released_schemas(document);
-}
-
-/// Two bodies were released as two schemas each: a base, and one that adds fields to it. Generated clients have both names.
-fn keep_released_schemas(document: &mut Value) {
-    let reference = |name: &str| format!("#/components/schemas/{name}");
-    let mut split = |(base, of_base): (&str, &str), (whole, of_whole): (&str, &str), fields: &[&str]| {
-        let schemas = &mut document["components"]["schemas"];
-        let properties = schemas[base]["properties"].as_object_mut().expect("a struct has properties");
-        let added: Map<_, _> = fields.iter().filter_map(|field| properties.remove_entry(*field)).collect();
-        let base = json!({ "$ref": reference(base), "description": of_base });
-        schemas[whole] =
-            json!({ "allOf": [base, { "type": "object", "properties": added }], "description": of_whole });
-    };
-    split(
-        ("AuditRecord", "The fields that aren't about sessions."),
-        ("AnyAuditRecord", "One line of the audit log, about a session or not."),
-        &["sessionId", "end"],
-    );
-    split(
-        ("CellsBody", "The cells, placements and moves."),
-        ("WholeCellsBody", "A federation, with what only the answering cell knows of itself."),
-        &["closed", "outdatedBackup", "since"],
-    );
-    for page in ["AuditBody", "AuditScanBody"] {
-        document["components"]["schemas"][page]["properties"]["records"]["items"]["$ref"] =
-            reference("AnyAuditRecord").into();
-    }
-    document["paths"]["/cells"]["get"]["responses"]["200"]["content"]["application/json"]["schema"]["$ref"] =
-        reference("WholeCellsBody").into();
 }
 
 /// Adds the forms of cells' names, namespaces and ranges of slots.
