@@ -1,5 +1,6 @@
 //! Identifies the running process and its ancestors through `/proc`. A simulated process has neither an id nor ancestors.
 
+use crate::proc_stat::ProcStat;
 use crate::process::current;
 use std::io;
 use std::iter::successors;
@@ -54,17 +55,12 @@ fn read(pid: &str) -> io::Result<(ProcessIdentity, u32)> {
         return Err(io::Error::new(io::ErrorKind::Unsupported, "a process can be a guardian only on Linux"));
     }
     let path = format!("/proc/{pid}/stat");
-    // A program's name needn't be UTF-8.
-    parse(&String::from_utf8_lossy(&std::fs::read(&path)?))
+    identity_and_parent(&ProcStat::read(&path)?)
         .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, format!("{path} lacks the usual fields")))
 }
 
-fn parse(stat: &str) -> Option<(ProcessIdentity, u32)> {
-    let pid = stat.split_once(' ')?.0.parse().ok()?;
-    // Field 2 is the program's name in parentheses. It may have spaces and parentheses of its own.
-    let after_name = stat.rsplit_once(')')?.1;
-    let field = |number: usize| after_name.split_ascii_whitespace().nth(number - 3);
-    Some((ProcessIdentity { pid, start: field(22)?.parse().ok()? }, field(4)?.parse().ok()?))
+fn identity_and_parent(stat: &ProcStat) -> Option<(ProcessIdentity, u32)> {
+    Some((ProcessIdentity { pid: stat.field(1)?, start: stat.field(22)? }, stat.field(4)?))
 }
 
 #[cfg(test)]
@@ -73,6 +69,7 @@ mod tests {
 
     #[test]
     fn a_programs_name_is_not_taken_for_fields() {
+        let parse = |stat: &str| identity_and_parent(&ProcStat::parse(stat.as_bytes()).unwrap());
         let stat = "12 (a) S 1 (b) R 7 12 12 0 -1 4194304 1 0 0 0 0 0 0 0 20 0 1 0 4711 0 0\n";
         assert_eq!(parse(stat), Some((ProcessIdentity::new(12, 4_711), 7)));
         assert_eq!(parse("12 (a) R 7"), None);

@@ -51,14 +51,11 @@ impl ProcessReadings {
     pub(super) fn read() -> Option<Self> {
         use rustix::param::{clock_ticks_per_second, page_size};
 
-        let stat = fs::read_to_string("/proc/self/stat").ok()?;
+        let stat = kunci_process::ProcStat::read("/proc/self/stat").ok()?;
         let system = fs::read_to_string("/proc/stat").ok()?;
         let booted_s: u64 =
             system.lines().find_map(|line| line.strip_prefix("btime "))?.trim().parse().ok()?;
-        // The program's name may contain spaces and parentheses. The fields from the third on follow the last parenthesis.
-        let (_, numbers) = stat.rsplit_once(')')?;
-        let numbers: Vec<&str> = numbers.split_whitespace().collect();
-        let number = |field: usize| numbers.get(field - 3)?.parse::<u64>().ok();
+        let number = |field: usize| stat.field::<u64>(field);
         let ms = |ticks: u64| ticks.saturating_mul(1_000) / clock_ticks_per_second().max(1);
         Some(Self {
             started_ms: booted_s.saturating_mul(1_000).saturating_add(ms(number(22)?)),

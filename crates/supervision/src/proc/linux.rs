@@ -1,6 +1,7 @@
 //! Reads the processes of this machine from /proc.
 
 use super::ProcessInfo;
+use kunci_process::ProcStat;
 use rustix::process::Pid;
 use std::ffi::{CStr, OsString};
 use std::io;
@@ -22,8 +23,7 @@ pub fn of(id: Pid) -> io::Result<ProcessInfo> {
 }
 
 fn read(path: &str) -> io::Result<ProcessInfo> {
-    process(&String::from_utf8_lossy(&std::fs::read(path)?))
-        .ok_or_else(|| io::Error::other(format!("{path} isn't as expected")))
+    process(&ProcStat::read(path)?).ok_or_else(|| io::Error::other(format!("{path} isn't as expected")))
 }
 
 /// A path that starts this program again, even if an upgrade has replaced its file. Without /proc, the name that it was started by.
@@ -75,7 +75,7 @@ pub fn all() -> io::Result<Vec<ProcessInfo>> {
         }
         let path = Path::new("/proc").join(name).join("stat");
         match std::fs::read(path) {
-            Ok(bytes) => all.extend(process(&String::from_utf8_lossy(&bytes))),
+            Ok(bytes) => all.extend(ProcStat::parse(&bytes).as_ref().and_then(process)),
             // The process has ended since the directory was listed, or it is hidden.
             Err(error)
                 if matches!(
@@ -88,28 +88,24 @@ pub fn all() -> io::Result<Vec<ProcessInfo>> {
     Ok(all)
 }
 
-/// Reads a `stat` file: the id, the program's name in parentheses, which may contain any character, and then numbers.
-fn process(stat: &str) -> Option<ProcessInfo> {
-    let (id, rest) = stat.split_once(" (")?;
-    let (_, rest) = rest.rsplit_once(") ")?;
-    let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
-    let number = |at: usize| fields.get(at)?.parse::<i32>().ok();
-    let bits = |at: usize| fields.get(at).and_then(|bits| bits.parse::<u64>().ok()).unwrap_or(0);
+fn process(stat: &ProcStat) -> Option<ProcessInfo> {
+    let state: char = stat.field(3)?;
+    let bits = |field: usize| stat.field::<u64>(field).unwrap_or(0);
     // A process that is just being removed has the group and session -1.
-    let process_id = |at: usize| number(at).map(|id| Pid::from_raw(id.max(0)));
+    let process_id = |field: usize| stat.field::<i32>(field).map(|id| Pid::from_raw(id.max(0)));
     // The first thread may have ended while others run on.
-    let is_alive = !matches!(*fields.first()?, "Z" | "X") || number(17)? > 1;
+    let is_alive = !matches!(state, 'Z' | 'X') || stat.field::<i32>(20)? > 1;
     Some(ProcessInfo {
-        id: Pid::from_raw(id.parse().ok()?)?,
-        parent: process_id(1)?,
-        group: process_id(2)?,
-        session: process_id(3)?,
-        has_terminal: number(4)? != 0,
+        id: process_id(1)??,
+        parent: process_id(4)?,
+        group: process_id(5)?,
+        session: process_id(6)?,
+        has_terminal: stat.field::<i32>(7)? != 0,
         is_alive,
-        is_stopped: matches!(*fields.first()?, "T" | "t"),
+        is_stopped: matches!(state, 'T' | 't'),
         // The kernel marks each fatal signal as a pending KILL.
-        is_dying: bits(6) & (PF_EXITING | PF_SIGNALED) != 0 || bits(28) & (1 << (libc::SIGKILL - 1)) != 0,
-        ignored: bits(30),
+        is_dying: bits(9) & (PF_EXITING | PF_SIGNALED) != 0 || bits(31) & (1 << (libc::SIGKILL - 1)) != 0,
+        ignored: bits(33),
     })
 }
 
@@ -118,10 +114,14 @@ mod tests {
     use super::*;
     use rustix::process::getpid;
 
+    fn parsed(stat: &str) -> ProcessInfo {
+        process(&ProcStat::parse(stat.as_bytes()).unwrap()).unwrap()
+    }
+
     #[test]
     fn a_programs_name_may_hold_anything() {
         let stat = "42 (a) Z (b) S 7 40 30 34817 42 4194304 1 0 0 0 0 0 0 0 20 0 1 0 5 6 7";
-        let found = process(stat).unwrap();
+        let found = parsed(stat);
         assert_eq!((found.id, found.parent), (Pid::from_raw(42).unwrap(), Pid::from_raw(7)));
         assert_eq!((found.group, found.session), (Pid::from_raw(40), Pid::from_raw(30)));
         assert!(found.has_terminal && found.is_alive);
@@ -129,7 +129,7 @@ mod tests {
 
     #[test]
     fn a_process_that_is_just_being_removed_has_no_group() {
-        let found = process("42 (a) X 0 -1 -1 0 -1 4228108 1 0 0 0 0 0 0 0 20 0 0 0 5 0 0").unwrap();
+        let found = parsed("42 (a) X 0 -1 -1 0 -1 4228108 1 0 0 0 0 0 0 0 20 0 0 0 5 0 0");
         assert_eq!((found.parent, found.group, found.session, found.is_alive), (None, None, None, false));
     }
 
