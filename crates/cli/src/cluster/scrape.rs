@@ -1,5 +1,6 @@
-//! Parses `/metrics`: the part of Prometheus' text format that kunci writes.
+//! Finds numbers and histograms in a node's `/metrics`.
 
+use prometheus_parse::Value;
 use std::collections::BTreeMap;
 
 /// The most series that are read: more than a node has.
@@ -7,7 +8,7 @@ const SERIES_MAX: usize = 20_000;
 
 #[derive(Clone, Debug, PartialEq)]
 struct Series {
-    labels: Vec<(String, String)>,
+    labels: prometheus_parse::Labels,
     value: f64,
 }
 
@@ -23,9 +24,20 @@ pub(crate) type Labels<'a> = &'a [(&'a str, &'a str)];
 impl Scrape {
     /// Reads the text, and skips lines that it doesn't understand.
     pub(crate) fn read(text: &str) -> Self {
+        // Without the comments that give the types, each line is a series of its own, the buckets of a histogram too.
+        let lines = text.lines().take(SERIES_MAX).filter(|line| !line.starts_with('#'));
+        let parsed = prometheus_parse::Scrape::parse(lines.map(|line| Ok(line.to_owned())));
         let mut scrape = Self::default();
-        for (name, series) in text.lines().take(SERIES_MAX).filter_map(read_line) {
-            scrape.by_name.entry(name).or_default().push(series);
+        for sample in parsed.into_iter().flat_map(|parsed| parsed.samples) {
+            if let Value::Untyped(value) = sample.value
+                && !value.is_nan()
+            {
+                scrape
+                    .by_name
+                    .entry(sample.metric)
+                    .or_default()
+                    .push(Series { labels: sample.labels, value });
+            }
         }
         scrape
     }
@@ -41,9 +53,9 @@ impl Scrape {
     pub(crate) fn buckets(&self, name: &str, labels: Labels<'_>) -> Vec<(f64, f64)> {
         let mut buckets: Vec<(f64, f64)> = Vec::new();
         for series in self.of(&format!("{name}_bucket"), labels) {
-            let bound =
-                series.labels.iter().find(|(label, _)| label == "le").and_then(|(_, bound)| number(bound));
-            let Some(bound) = bound else { continue };
+            let Some(bound) = series.labels.get("le").and_then(|bound| bound.parse::<f64>().ok()) else {
+                continue;
+            };
             match buckets.iter_mut().find(|(other, _)| *other == bound) {
                 Some((_, count)) => *count += series.value,
                 None => buckets.push((bound, series.value)),
@@ -55,13 +67,8 @@ impl Scrape {
 
     fn of(&self, name: &str, labels: Labels<'_>) -> impl Iterator<Item = &Series> {
         let all = self.by_name.get(name).map(Vec::as_slice).unwrap_or_default();
-        let is_meant = |series: &&Series| {
-            let has = |(label, value): &(&str, &str)| {
-                series.labels.iter().any(|(name, found)| name == label && found == value)
-            };
-            labels.iter().all(has)
-        };
-        all.iter().filter(is_meant)
+        all.iter()
+            .filter(move |series| labels.iter().all(|(label, value)| series.labels.get(label) == Some(value)))
     }
 }
 
@@ -84,55 +91,6 @@ pub(crate) fn quantile_ms(part: f64, buckets: &[(f64, f64)]) -> Option<f64> {
     None
 }
 
-fn read_line(line: &str) -> Option<(String, Series)> {
-    if line.starts_with('#') {
-        return None;
-    }
-    let (name, labels, rest) = match line.split_once('{') {
-        Some((name, rest)) => {
-            let (labels, rest) = read_labels(rest)?;
-            (name, labels, rest)
-        }
-        None => {
-            let (name, rest) = line.split_once(' ')?;
-            (name, Vec::new(), rest)
-        }
-    };
-    let value = number(rest.split_whitespace().next()?)?;
-    Some((name.trim().to_owned(), Series { labels, value }))
-}
-
-/// Reads labels up to the closing brace; returns them and the rest of the text.
-fn read_labels(text: &str) -> Option<(Vec<(String, String)>, &str)> {
-    let mut labels = Vec::new();
-    let mut rest = text;
-    loop {
-        rest = rest.trim_start_matches([',', ' ']);
-        if let Some(after) = rest.strip_prefix('}') {
-            return Some((labels, after));
-        }
-        let (label, after) = rest.split_once("=\"")?;
-        let mut value = String::new();
-        let mut characters = after.char_indices();
-        let end = loop {
-            match characters.next()? {
-                (at, '"') => break at + 1,
-                (_, '\\') => match characters.next()?.1 {
-                    'n' => value.push('\n'),
-                    other => value.push(other),
-                },
-                (_, other) => value.push(other),
-            }
-        };
-        labels.push((label.trim().to_owned(), value));
-        rest = after.get(end..)?;
-    }
-}
-
-fn number(text: &str) -> Option<f64> {
-    text.parse::<f64>().ok().filter(|number| !number.is_nan())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -143,6 +101,7 @@ mod tests {
 kunci_held_leases 3
 kunci_refusals_total{code=\"held\"} 4
 kunci_refusals_total{code=\"a\\\"},b\"} 5 1700000000
+# TYPE kunci_x_seconds histogram
 kunci_x_seconds_bucket{outcome=\"granted\",le=\"0.01\"} 1
 kunci_x_seconds_bucket{outcome=\"granted\",le=\"+Inf\"} 2
 kunci_x_seconds_bucket{outcome=\"refused\",le=\"0.01\"} 10
@@ -160,6 +119,12 @@ kunci_nothing NaN
         for name in ["kunci_nothing", "nonsense", "kunci_gone"] {
             assert_eq!(scrape.sum(name, &[]), None, "{name}");
         }
+    }
+
+    #[test]
+    fn no_more_series_are_read_than_a_node_has() {
+        let text: String = (0..=SERIES_MAX).map(|number| format!("n{{of=\"{number}\"}} 1\n")).collect();
+        assert_eq!(Scrape::read(&text).sum("n", &[]), Some(SERIES_MAX as f64));
     }
 
     #[test]

@@ -7,25 +7,9 @@ const DIFFERENCES_MAX: usize = 3;
 pub fn nearest<'a>(found: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     // People often spell a key in the file like its flag, with hyphens.
     let found = found.replace('-', "_").to_lowercase();
-    let near = known.map(|name| (differences(&found, name), name));
+    let near = known.map(|name| (strsim::levenshtein(&found, name), name));
     let near = near.filter(|(differences, name)| *differences <= DIFFERENCES_MAX.min(name.len() / 2));
     near.min().map(|(_, name)| name)
-}
-
-/// How many characters to add, drop or change to get from one word to the other.
-fn differences(from: &str, to: &str) -> usize {
-    let to: Vec<char> = to.chars().collect();
-    let mut row: Vec<usize> = (0..=to.len()).collect();
-    for (at, left) in from.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = at + 1;
-        for (column, right) in to.iter().enumerate() {
-            let changed = diagonal + usize::from(left != *right);
-            diagonal = row[column + 1];
-            row[column + 1] = changed.min(diagonal + 1).min(row[column] + 1);
-        }
-    }
-    row[to.len()]
 }
 
 #[cfg(test)]
