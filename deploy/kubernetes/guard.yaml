@@ -116,11 +116,6 @@ spec:
   matchConditions:
     - name: runs-kunci
       expression: oldObject.spec.template.spec.containers.exists(c, c.name == 'kunci')
-    # The chart of 0.2.0 sets no annotation, and can't give the permission. Its releases in other namespaces are left alone.
-    - name: is-this-chart
-      expression: >-
-        oldObject.metadata.?annotations[?'kunci/chart'].hasValue() || object.metadata.?annotations[?'kunci/chart'].hasValue() ||
-        request.namespace == 'kunci'
   validations:
     - expression: >-
         object.spec.replicas >= oldObject.spec.replicas ||

@@ -5,7 +5,7 @@
 use crate::platform::Platform;
 use crate::repo::Repo;
 use crate::tools::Tool;
-use crate::{dist, optimised, programs, run, tools};
+use crate::{dist, optimised, programs, release, run, tools};
 use anyhow::{Context, ensure};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -185,7 +185,10 @@ impl<'repo> Scripts<'repo> {
 
     /// The command that checks a sealed directory.
     pub(crate) fn check(&self, directory: &Path) -> Command {
-        self.command("tests/root/packages/check", &[directory, &self.repo.target().join("packages/checks")])
+        let work = self.repo.target().join("packages/checks");
+        let mut check = self.command("tests/root/packages/check", &[directory, &work]);
+        check.env("BASELINE", release::BASELINE);
+        check
     }
 }
 

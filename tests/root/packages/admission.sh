@@ -58,12 +58,12 @@ selects_its_nodes() {
 # install_in NAMESPACE RELEASE FLAGS…
 install_in() { use_namespace "$1" && helm install "$2" "$CHART" --create-namespace "${@:3}" >/dev/null; }
 
-step "the manifests apply over those from before the chart, once their Job is gone"
+step "the manifests apply over those of the last release, once their Job is gone"
 cd "$deploy/kubernetes" || exit
 ../make-secrets
 sed -i 's/^#components:/components:/' kustomization.yaml
 cp -r . ../earlier
-git -C "$REPO" -c safe.directory="$REPO" archive b83618c1:deploy/kubernetes | tar -x -C ../earlier --exclude kustomization.yaml
+git -C "$REPO" -c safe.directory="$REPO" archive "$BASELINE:deploy/kubernetes" | tar -x -C ../earlier --exclude kustomization.yaml
 kubectl apply --kustomize ../earlier --output name >../earlier/objects
 use_namespace kunci
 # If the rollout replaced a pod while it is being placed, the scheduler would count both pods.

@@ -3,7 +3,7 @@
 # There is no kubelet: this script says which pods are ready.
 source "$REPO/tests/root/packages/control-plane.sh"
 mkdir earlier
-git -C "$REPO" -c safe.directory="$REPO" archive 6f1c723b:deploy | tar -x -C earlier
+git -C "$REPO" -c safe.directory="$REPO" archive "$BASELINE:deploy" | tar -x -C earlier
 
 # set_ready STATUS NUMBER…     A pod has had that status for long, unless `since` says otherwise.
 set_ready() {
@@ -15,6 +15,8 @@ set_ready() {
 field() { kubectl get statefulset/kunci --output "jsonpath={$1}"; }
 tags() { kubectl get pod/kunci-{1,2,3} --output 'jsonpath={..image}' | sed 's/kunci://g'; }
 upgrade() { helm upgrade kunci "$CHART" --reuse-values "$@" >/dev/null; }
+# install_unguarded FLAGS…     Installs the chart of the last release, with rollouts that nothing holds.
+install_unguarded() { helm install kunci earlier/helm/kunci --set image.tag=a,rolloutGuard.create=false "$@" >/dev/null; }
 begin_in() { kubectl create namespace "$1" && use_namespace "$1"; }
 only_first_is_down() { set_ready True 2 3 && eventually prints 2 field .status.availableReplicas; }
 # The controller reports a generation only after it has tried to delete a pod for it.
@@ -48,11 +50,9 @@ rolls_on() {
 step "the administrator of a namespace goes without the guard, and no upgrade or rollback restarts a pod"
 begin_in kunci
 kubectl create rolebinding tenant --clusterrole admin --user tenant
-helm install kunci earlier/helm/kunci --set image.tag=a >/dev/null
-fails_with "forbidden" upgrade --kube-as-user tenant
+install_unguarded
+fails_with "forbidden" upgrade --kube-as-user tenant --set rolloutGuard.create=true
 only_first_is_down
-fails_with "restarts no pod: kubectl" upgrade --kube-as-user tenant --set rolloutGuard.enabled=false
-eval "$(grep -o 'kubectl .*' "$SANDBOX/said") --as tenant"
 upgrade --kube-as-user tenant --set image.tag=c,rolloutGuard.enabled=false
 upgrade --kube-as-user tenant --set image.tag=b
 helm rollback kunci --kube-as-user tenant
@@ -72,19 +72,19 @@ upgrade --kube-as-user tenant --set image.tag=grown,replicas=5
 eventually prints "kunci:grown kunci:grown" kubectl get pod/kunci-{4,5} --output 'jsonpath={..image}'
 upgrade --kube-as-user tenant --set replicas=3,shrinkFrom=5
 
-step "with one value, the administrator of a namespace upgrades from the earlier chart, and the pods restart"
+step "the administrator of a namespace upgrades from the last release's chart, and the pods restart"
 begin_in unguarded
 kubectl create rolebinding tenant --clusterrole admin --user tenant
-helm install kunci earlier/helm/kunci --kube-as-user tenant --set image.tag=a >/dev/null
+install_unguarded --kube-as-user tenant
 set_ready True 1 2 3
-upgrade --kube-as-user tenant --set image.tag=b,rolloutGuard.create=false
+upgrade --kube-as-user tenant --set image.tag=b
 rolls_on a b
 
 step "without the guard, the controller deletes a ready pod while another is down"
 begin_in helm
-helm install kunci earlier/helm/kunci --set image.tag=a >/dev/null
+install_unguarded
 only_first_is_down
-helm upgrade kunci earlier/helm/kunci --set image.tag=b >/dev/null
+upgrade --set image.tag=b
 eventually prints "a a b" tags
 helm rollback kunci 1
 eventually prints "a a a" tags
@@ -94,15 +94,15 @@ step "the upgrade that brings the guard stops no pod while one is down, and need
 sed -n '/^apiVersion: rbac/,/statefulsets/p' "$REPO/docs/kubernetes.md" | kubectl create --filename -
 kubectl create clusterrolebinding installer --clusterrole kunci-guard --user installer
 kubectl create rolebinding installer --clusterrole admin --user installer
-fails_with "only 2 of 3 nodes are ready" upgrade --set image.tag=b
-upgrade --kube-as-user installer --set image.tag=b,updateStrategy.rollingUpdate.partition=3
+fails_with "only 2 of 3 nodes are ready" upgrade --set image.tag=b,rolloutGuard.create=true
+upgrade --kube-as-user installer --set image.tag=b,rolloutGuard.create=true,updateStrategy.rollingUpdate.partition=3
 rests_at "a a a"
 eventually is_guarded kunci.helm
 upgrade --kube-as-user installer --set updateStrategy.rollingUpdate.partition=0
 rests_at "a a a"
 rolls_on a b
 
-step "a rollback to the chart without the guard waits too"
+step "a rollback to a revision without the guard waits too"
 helm rollback kunci 1
 rests_at "b b b"
 shrink=(kubectl patch statefulset/kunci --dry-run=server --patch 'spec: { replicas: 1 }')
@@ -112,7 +112,7 @@ kubectl annotate statefulset/kunci kunci/shrink-from=3
 kubectl annotate statefulset/kunci kunci/shrink-from-
 
 step "a rollout waits for a pod that is made again, has only just become ready, or is being deleted"
-upgrade --set image.tag=c
+upgrade --set image.tag=c,rolloutGuard.create=true
 for _ in {1..5}; do kubectl delete pod/kunci-1 && eventually kubectl get pod/kunci-1; done
 rests_at "c b b"
 since=2100-01-01T00:00:00Z set_ready True 1
@@ -178,17 +178,16 @@ is "$(field .spec.updateStrategy.type)" OnDelete
 
 step "neither an old permission to shrink nor a new name takes nodes away"
 begin_in history
-helm install kunci "$CHART" --set replicas=5 >/dev/null
+helm install kunci earlier/helm/kunci --set replicas=5 >/dev/null
 upgrade --set replicas=3,shrinkFrom=5
 upgrade --set replicas=5,shrinkFrom=0
 fails_with "with fewer replicas" helm rollback kunci 2
 fails_with "the nodes are called kunci" upgrade --set fullnameOverride=locks
+fails_with "the nodes are called kunci" upgrade --set nameOverride=locks
 is "$(field .spec.replicas)" 5
 
-step "the record outlives a chart without it and an uninstall"
+step "the record outlives a rollback and an uninstall"
 write_record
-helm upgrade kunci earlier/helm/kunci --set replicas=5 >/dev/null
-fails_with "the nodes are called kunci" upgrade --set nameOverride=locks
 helm rollback kunci 1
 helm uninstall kunci --keep-history
 helm rollback kunci 1
@@ -204,12 +203,12 @@ step "with client-side apply, an upgrade takes over what was kept, also after a 
 begin_in client
 helm install kunci "$CHART" --server-side=false >/dev/null
 write_record
-helm upgrade kunci earlier/helm/kunci >/dev/null
-upgrade
+upgrade --set rolloutGuard.create=false
+upgrade --set rolloutGuard.create=true
 is "$(record)" first
 helm rollback kunci 2
 fails_with "resourceVersion" helm rollback kunci 1
-upgrade
+upgrade --set rolloutGuard.create=true
 
 step "the plain manifests hold a restart and an upgrade, after a second install is deleted, and under a controller with another user"
 kill "$controllers"

@@ -45,7 +45,7 @@ for value in $(jq -r "$accepted" kunci/values.schema.json); do
     [[ $value == enabled ]] || grep -qE "^\w+ +${value}[=.[]" <<<"$table" || fail "the chart accepts $value; give it a row in values.txt"
 done
 
-echo "a value without an effect is refused, or gets a warning if release 0.2.0 accepts it and it does no harm"
+echo "a value without an effect is refused, or gets a warning if it does no harm"
 for value in restore.closeFor=1m certManager.{issuerRef.name=own,nodeIds.2=9,duration=24h} backup.{schedule=@daily,keep=2,claim=a,secret=a,shellImage=a} \
     metrics.{labels.a=b,secret=a,interval=1m} selfMending.{schedule=@daily,after=1h}; do
     [[ $(helm install kunci ./kunci --dry-run=client --set "$value") == *"Warning: "*"has no effect"* ]] || fail "no warning of $value"

@@ -9,7 +9,7 @@
 
 {{- /*
 Takes the root and the last part of the name. Argo CD applies the guard one wave before the StatefulSet.
-The guard is kept, so that it also covers a rollback to a chart without it. Besides, an API server stops watching StatefulSets
+The guard is kept, so that it also covers a rollback to a revision without it. Besides, an API server stops watching StatefulSets
 when the last policy that reads them is deleted, and shows later policies what it saw last.
 */ -}}
 {{- define "kunci.guardMetadata" -}}

@@ -1,6 +1,6 @@
 {{- /*
-`helm upgrade --reuse-values` keeps the defaults of the installed chart, which may lack a value. So the templates read newer values
-as `(.Values.service).type`, and repeat their defaults.
+`helm upgrade --reuse-values` keeps the defaults of the chart that first installed the release, which may lack a value. So the
+templates read newer values as `(.Values.service).type`, and repeat their defaults.
 */ -}}
 
 {{/* Takes a switch that is on by default, and is empty if it is off. */}}

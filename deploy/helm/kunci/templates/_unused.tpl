@@ -1,4 +1,4 @@
-{{/* One line of warning for each value that has no effect, but that the chart of 0.2.0 accepts. */}}
+{{/* One line of warning for each value that has no effect. Switching a feature off mustn't fail because its values are still set. */}}
 {{- define "kunci.unusedValues" -}}
 {{- if and .Values.restore.closeFor (not .Values.restore.file) }}
 restore.closeFor has no effect without restore.file; remove it, and wait for old leases yourself if you have no backup

@@ -1,7 +1,7 @@
 {{- /*
 The Job is no hook of Helm: `--wait` runs hooks only after the nodes are ready, and they are ready only after the Job.
 The Job of an install can run again: in a rollback, and wherever `helm template` renders the chart. So it keeps a record.
-The Job of an upgrade writes the record too, for a cluster that was restored, or formed by the chart of 0.2.0.
+The Job of an upgrade writes the record too, for a cluster that has none, such as a restored one.
 The record is never deleted, because a rollback would bring it back empty.
 */ -}}
 {{- $name := include "kunci.name" . -}}

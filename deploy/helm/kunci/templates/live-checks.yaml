@@ -17,18 +17,12 @@
 {{- end }}
 {{- end }}
 
-{{- /* The chart of 0.2.0 has no such annotation, and leaves rollingUpdate to the API server. No apply removes a field that nobody owns. */}}
-{{- $defaulted := and (dig "spec" "updateStrategy" "rollingUpdate" "" $live) (not (dig "metadata" "annotations" "kunci/chart" "" $live)) }}
-{{- if and $defaulted (not (include "kunci.isOn" (.Values.rolloutGuard).enabled)) }}
-{{- fail (printf "without the guard the StatefulSet needs the strategy OnDelete, but it has a default that Helm can't remove; upgrade again after this command, which restarts no pod: kubectl --namespace %s patch statefulset/%s --patch 'spec: { updateStrategy: { rollingUpdate: null } }'" $namespace $name) }}
-{{- end }}
-
 {{- /* A parent chart may have other StatefulSets, and this chart under several aliases, which kunci/chart tells apart. */}}
 {{- if and .Release.IsUpgrade (not $live) }}
 {{- range (lookup "apps/v1" "StatefulSet" $namespace "").items }}
 {{- $sameRelease := dig "annotations" "meta.helm.sh/release-name" "" .metadata | eq $.Release.Name }}
-{{- $sameChart := dig "annotations" "kunci/chart" $.Chart.Name .metadata | eq $.Chart.Name }}
-{{- if and $sameRelease $sameChart (eq (first .spec.template.spec.containers).name "kunci") }}
+{{- $sameChart := dig "annotations" "kunci/chart" "" .metadata | eq $.Chart.Name }}
+{{- if and $sameRelease $sameChart }}
 {{- fail (printf "the nodes are called %s, and the new name %s would replace them all with empty ones; undo the change of nameOverride or fullnameOverride" .metadata.name $name) }}
 {{- end }}
 {{- end }}
