@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The libraries whose source is in `sdk/`.
-pub(crate) const LANGUAGES: [&str; 4] = ["python", "typescript", "go", "java"];
+const LANGUAGES: [&str; 4] = ["python", "typescript", "go", "java"];
 
 /// The directories of `sdk/`. That of Rust only checks the installation.
 const CHECKED: [&str; 5] = ["python", "typescript", "go", "java", "rust"];

@@ -4,9 +4,6 @@ use super::Finding;
 use super::source::RustSource;
 use crate::repo::TextFile;
 
-/// A label that no header may have. It is split in two, so that a search for it doesn't find this file.
-const LABEL: &str = concat!("Owns", ":");
-
 pub(super) fn findings(file: &TextFile, source: &RustSource) -> Vec<Finding> {
     let finding = |line: usize, text: String| Finding { path: file.path.clone(), line, text };
     let mut findings = Vec::new();
@@ -15,14 +12,6 @@ pub(super) fn findings(file: &TextFile, source: &RustSource) -> Vec<Finding> {
             1,
             "no header: begin with `//!` and one sentence that says what the file does".to_owned(),
         ));
-    }
-    for (index, line) in source.comments.lines().enumerate() {
-        if line.trim_start().starts_with("//!") && line.contains(LABEL) {
-            findings.push(finding(
-                index + 1,
-                format!("`{LABEL}` in a header: say what the file does in a plain sentence"),
-            ));
-        }
     }
     findings.extend(prefixed_tests(source).into_iter().map(|(line, name)| {
         finding(line, format!("test `{name}`: drop `test_` and name the rule that it defends"))
@@ -50,22 +39,10 @@ fn prefixed_tests(source: &RustSource) -> Vec<(usize, &str)> {
 #[cfg(test)]
 mod tests {
     use super::super::tests::check;
-    use super::LABEL;
 
     #[test]
     fn a_file_without_a_header_is_found() {
         assert!(check("crates/api/src/a.rs", "use std::fmt;\n")[0].starts_with("1: no header"));
-    }
-
-    #[test]
-    fn a_label_is_found_in_a_header_and_passes_in_a_string() {
-        let header = format!("//! Head.\n//!\n//! {LABEL} the rest.\n");
-        let string = format!("//! Head.\nconst A: &str = \"//! {LABEL}\";\n");
-
-        let found = check("crates/api/src/a.rs", &header);
-
-        assert_eq!(found, [format!("3: `{LABEL}` in a header: say what the file does in a plain sentence")]);
-        assert_eq!(check("crates/api/src/a.rs", &string), [""; 0]);
     }
 
     #[test]
