@@ -27,7 +27,7 @@ ELSEWHERE = re.compile(
     r"""(sdk/python|packaging|tests/root/packages)/.*\.py
     | sdk/typescript/.*\.[cm]?[jt]s
     | sdk/go/(?!integrations/|kubernetes/).*(?<!_windows)(?<!_darwin)\.go
-    | sdk/java/((kunci-[^/]+|installed|integrations)/src/.*|(conformance|conformance/spring|dev|examples)/[^/]+)\.java
+    | sdk/java/((kunci-[^/]+|installed|integrations)/src/.*|(conformance|conformance/spring|examples)/[^/]+)\.java
     | tests/root/system/\w+/version_\d+\.sql
     | ui/dist/.*""",
     re.VERBOSE,
