@@ -1,7 +1,7 @@
 //! Ids of clients, requests, leases and open calls.
 
 use crate::access::CallerName;
-use crate::name::{InvalidText, check, shown_as_text};
+use crate::name::{InvalidText, checked_text, shown_as_text};
 use alloc::borrow::ToOwned;
 use alloc::string::String;
 use core::fmt;
@@ -33,41 +33,10 @@ pub struct Reason(SmolStr);
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClosureId(SmolStr);
 
-macro_rules! short_text {
-    ($name:ident, $what:literal, $bytes_max:literal) => {
-        impl $name {
-            /// The most bytes it may have.
-            pub const BYTES_MAX: usize = $bytes_max;
-
-            /// Checks and wraps a text.
-            ///
-            /// # Errors
-            ///
-            /// [`InvalidText`] if it is empty or too long, has a control character or white space at an end, or
-            /// isn't in Unicode NFC.
-            pub fn parse(text: &str) -> Result<Self, InvalidText> {
-                check($what, text, Self::BYTES_MAX)?;
-                Ok(Self(text.into()))
-            }
-
-            /// Wraps a text from the replicated log without checking it. It was checked before it entered the log.
-            #[inline]
-            pub fn from_log(text: &str) -> Self {
-                Self(text.into())
-            }
-
-            /// The text as it was given.
-            #[inline]
-            pub fn as_str(&self) -> &str {
-                &self.0
-            }
-        }
-    };
-}
-short_text!(Owner, "owner", 128);
-short_text!(RequestId, "request id", 128);
-short_text!(Reason, "reason", 256);
-short_text!(ClosureId, "closure id", 128);
+checked_text!(Owner, "owner", 128);
+checked_text!(RequestId, "request id", 128);
+checked_text!(Reason, "reason", 256);
+checked_text!(ClosureId, "closure id", 128);
 shown_as_text!(Owner, RequestId, Reason, ClosureId);
 
 /// The caller that a request id belongs to: the authenticated caller, or else the owner named in the request.

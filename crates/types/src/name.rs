@@ -114,6 +114,52 @@ fn check_nfc(what: &'static str, text: &str) -> Result<(), InvalidText> {
     Ok(())
 }
 
+/// Gives a text type its limit, and the functions that need no check.
+macro_rules! stored_text {
+    ($name:ident, $bytes_max:literal) => {
+        impl $name {
+            /// The most bytes it may have.
+            pub const BYTES_MAX: usize = $bytes_max;
+
+            /// Wraps a text from the replicated log without checking it. It was checked before it entered the log.
+            ///
+            /// Unicode's tables grow, so a text that one release accepted must not be checked again by another.
+            #[inline]
+            pub fn from_log(text: &str) -> Self {
+                Self(text.into())
+            }
+
+            /// The text as it was given.
+            #[inline]
+            pub fn as_str(&self) -> &str {
+                &self.0
+            }
+        }
+    };
+}
+pub(crate) use stored_text;
+
+/// Like `stored_text`, and adds a `parse` that applies the rules of [`check`].
+macro_rules! checked_text {
+    ($name:ident, $what:literal, $bytes_max:literal) => {
+        $crate::name::stored_text!($name, $bytes_max);
+
+        impl $name {
+            /// Checks and wraps a text.
+            ///
+            /// # Errors
+            ///
+            /// [`InvalidText`] if it is empty or too long, has a control character or white space at an end, or
+            /// isn't in Unicode NFC.
+            pub fn parse(text: &str) -> Result<Self, InvalidText> {
+                $crate::name::check($what, text, Self::BYTES_MAX)?;
+                Ok(Self(text.into()))
+            }
+        }
+    };
+}
+pub(crate) use checked_text;
+
 /// Name of what is locked: 1 to 256 bytes of UTF-8 in NFC, no control characters, no white space at its ends.
 ///
 /// Compared byte by byte: case counts, and `orders` and `orders/42` are unrelated.
@@ -131,35 +177,9 @@ fn check_nfc(what: &'static str, text: &str) -> Result<(), InvalidText> {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ResourceName(SmolStr);
 
+checked_text!(ResourceName, "resource name", 256);
+
 impl ResourceName {
-    /// The most bytes a name may have.
-    pub const BYTES_MAX: usize = 256;
-
-    /// Checks and wraps a name.
-    ///
-    /// # Errors
-    ///
-    /// [`InvalidText`] if it is empty or too long, has a control character or white space at an end, or isn't in
-    /// Unicode NFC.
-    pub fn parse(text: &str) -> Result<Self, InvalidText> {
-        check("resource name", text, Self::BYTES_MAX)?;
-        Ok(Self(text.into()))
-    }
-
-    /// Wraps a name from the replicated log without checking it. It was checked before it entered the log.
-    ///
-    /// Unicode's tables grow, so a name that one release accepted must not be checked again by another.
-    #[inline]
-    pub fn from_log(text: &str) -> Self {
-        Self(text.into())
-    }
-
-    /// The name as it was given.
-    #[inline]
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-
     /// The part before the first `/`, or the whole name.
     pub fn namespace(&self) -> Namespace {
         Namespace(self.namespace_str().into())
@@ -203,10 +223,9 @@ impl Namespace {
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Metadata(Arc<str>);
 
-impl Metadata {
-    /// The most bytes metadata may have.
-    pub const BYTES_MAX: usize = 1024;
+stored_text!(Metadata, 1024);
 
+impl Metadata {
     /// Checks and wraps metadata.
     ///
     /// # Errors
@@ -217,18 +236,6 @@ impl Metadata {
             return Err(InvalidText::TooLong { what: "metadata", bytes: text.len(), max: Self::BYTES_MAX });
         }
         Ok(Self(text.into()))
-    }
-
-    /// Wraps metadata from the replicated log without checking it. It was checked before it entered the log.
-    #[inline]
-    pub fn from_log(text: &str) -> Self {
-        Self(text.into())
-    }
-
-    /// The text as it was given.
-    #[inline]
-    pub fn as_str(&self) -> &str {
-        &self.0
     }
 }
 
