@@ -10,6 +10,8 @@ mod certificates;
 pub mod clients;
 pub mod config;
 mod credentials;
+#[cfg(test)]
+mod delivery_fixture;
 mod foreign;
 pub mod http;
 mod http_format;

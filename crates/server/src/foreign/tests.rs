@@ -15,7 +15,7 @@ use kunci_compat::{KeyWatch, Keys, ProtocolClient, ProtocolNode as _};
 use kunci_core::key::{KeyLife, KeyOperation, KeyRequest, KeySelection, Put, Transaction};
 use kunci_harness::{HANG, finished, virtual_time};
 use kunci_process::SharedSlots;
-use kunci_replica::{Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
+use kunci_replica::{Member, Replica};
 use kunci_types::{KeyValue, Owner, ReplicationMode, ResourceName, Revision, ValueForm};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -30,13 +30,7 @@ struct WatchedNode {
 impl WatchedNode {
     async fn start(watches_max: usize) -> Self {
         let data = kunci_harness::tempdir();
-        let peers = PeerEndpoint::new(
-            kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(),
-            PeerSecurity::Plain,
-        );
-        let replica =
-            Replica::form(ReplicaConfig::new(data.path(), Member::default()), peers, None).await.unwrap();
-        assert!(replica.serving(HANG).await);
+        let replica = kunci_harness::replica::serving(data.path()).await;
         let http = HttpServer::new(HttpLimits::default(), Member::default(), ReplicationMode::Quorum);
         http.enter(Service::new(replica.clone()));
         let (route, watchers) = (http.routing().key_route(), KeyWatchers::new(watches_max));

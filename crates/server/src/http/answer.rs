@@ -75,66 +75,22 @@ impl HttpBody for GrantDeliveryBody {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::service::{CallSource, Change};
+    use crate::delivery_fixture::DeliveryFixture;
     use http_body_util::BodyExt as _;
-    use kunci_api::wire::{parse, resource};
-    use kunci_replica::{Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
-    use std::time::Duration;
-    use tokio::time::sleep;
-
-    async fn granted(service: &Service, name: &str) -> Response {
-        let asked = parse::<kunci_api::wire::AcquireRequest>(br#"{"clientId":"a"}"#).unwrap();
-        let asked = asked.read(resource(name).unwrap()).unwrap();
-        let granted = service.change(Change::Acquire(asked, None, None), &CallSource::default()).await;
-        let Changed::Granted(lease) = granted else { panic!("not granted") };
-        grant(lease)
-    }
+    use kunci_harness::virtual_time;
 
     /// A grant is never taken back once its response was taken for sending. Otherwise the cluster ends it after the waiter grace.
-    #[tokio::test]
+    #[virtual_time::test]
     async fn a_grant_counts_as_handed_out_from_the_moment_its_bytes_are_taken() {
-        let data = kunci_harness::tempdir();
-        let peers = PeerEndpoint::new(
-            kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(),
-            PeerSecurity::Plain,
-        );
-        let config = ReplicaConfig::new(data.path(), Member::default());
-        let replica = Replica::form(config, peers, None).await.unwrap();
-        assert!(replica.serving(Duration::from_secs(5)).await);
-        let service = Service::new(replica.clone());
-        let change = parse(br#"{"replaces":0,"policy":{"waiterGraceMs":200}}"#).unwrap();
-        service.change_policy(&change, &CallSource::default()).await.unwrap();
+        let node = DeliveryFixture::start().await;
 
-        let taken = granted(&service, "taken").await;
+        let taken = grant(node.acquire("taken").await);
         let bytes = taken.into_body().collect().await.unwrap().to_bytes();
         assert!(bytes.starts_with(br#"{"acquired":true"#));
-        drop(granted(&service, "dropped").await);
+        drop(grant(node.acquire("dropped").await));
 
-        for _ in 0..200 {
-            if !service
-                .status(resource("dropped").unwrap(), &CallSource::default())
-                .await
-                .unwrap()
-                .body
-                .status
-                .held
-            {
-                break;
-            }
-            sleep(Duration::from_millis(25)).await;
-        }
-        let history =
-            service.history(resource("dropped").unwrap(), &CallSource::default()).await.unwrap().body.events;
-        assert_eq!(history.last().unwrap().kind, "abandoned");
-        assert!(
-            service
-                .status(resource("taken").unwrap(), &CallSource::default())
-                .await
-                .unwrap()
-                .body
-                .status
-                .held
-        );
-        replica.stop().await;
+        node.until_abandoned("dropped").await;
+        assert!(node.is_held("taken").await);
+        node.stop().await;
     }
 }

@@ -128,44 +128,29 @@ impl NativeOutput {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::delivery_fixture::DeliveryFixture;
     use crate::net::tcp::AcceptedStream;
-    use crate::service::{CallSource, Change, Changed, Service};
     use kunci_api::wire::native::{At, Op};
-    use kunci_api::wire::{Code, Problem, parse, resource};
-    use kunci_replica::{Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
-    use std::time::Duration;
+    use kunci_api::wire::{Code, Problem, resource};
+    use kunci_harness::virtual_time;
     use tokio::net::TcpStream;
-    use tokio::time::sleep;
 
-    async fn push_grant(output: &mut NativeOutput, service: &Service, name: &str) {
-        let asked = parse::<kunci_api::wire::AcquireRequest>(br#"{"clientId":"a"}"#).unwrap();
-        let asked = asked.read(resource(name).unwrap()).unwrap();
-        let granted = service.change(Change::Acquire(asked, None, None), &CallSource::default()).await;
-        let Changed::Granted(lease) = granted else { panic!("not granted") };
+    async fn push_grant(output: &mut NativeOutput, node: &DeliveryFixture, name: &str) {
+        let lease = node.acquire(name).await;
         output.push_grant(&Subject { op: Op::Acquire, key: Some(resource(name).unwrap()) }, None, lease);
     }
 
     /// A grant is never taken back once its line is in the socket. Otherwise the cluster ends it after the waiter grace.
-    #[tokio::test]
+    #[virtual_time::test]
     async fn a_grant_counts_as_handed_out_from_the_moment_its_line_is_in_the_socket() {
-        let data = kunci_harness::tempdir();
-        let peers = PeerEndpoint::new(
-            kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(),
-            PeerSecurity::Plain,
-        );
-        let config = ReplicaConfig::new(data.path(), Member::default());
-        let replica = Replica::form(config, peers, None).await.unwrap();
-        assert!(replica.serving(Duration::from_secs(5)).await);
-        let service = Service::new(replica.clone());
-        let change = parse(br#"{"replaces":0,"policy":{"waiterGraceMs":200}}"#).unwrap();
-        service.change_policy(&change, &CallSource::default()).await.unwrap();
+        let node = DeliveryFixture::start().await;
         let mut listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
         let _peer = TcpStream::connect(listener.address()).await.unwrap();
         let socket = AcceptedStream::from(listener.accept().await.unwrap());
         std::future::poll_fn(|cx| socket.poll_writable(cx)).await.unwrap();
 
         let mut output = NativeOutput::default();
-        push_grant(&mut output, &service, "handed-out").await;
+        push_grant(&mut output, &node, "handed-out").await;
         output.flush(&socket).unwrap();
         assert_eq!((output.len(), output.grants.len()), (0, 0));
         // Nobody reads, so the last line of this many doesn't fit.
@@ -179,36 +164,13 @@ mod tests {
             output.push(&answer);
             output.flush(&socket).unwrap();
         }
-        push_grant(&mut output, &service, "kept").await;
+        push_grant(&mut output, &node, "kept").await;
         output.flush(&socket).unwrap();
         assert_eq!(output.grants.len(), 1);
         drop(output);
 
-        for _ in 0..200 {
-            if !service
-                .status(resource("kept").unwrap(), &CallSource::default())
-                .await
-                .unwrap()
-                .body
-                .status
-                .held
-            {
-                break;
-            }
-            sleep(Duration::from_millis(25)).await;
-        }
-        let history =
-            service.history(resource("kept").unwrap(), &CallSource::default()).await.unwrap().body.events;
-        assert_eq!(history.last().unwrap().kind, "abandoned");
-        assert!(
-            service
-                .status(resource("handed-out").unwrap(), &CallSource::default())
-                .await
-                .unwrap()
-                .body
-                .status
-                .held
-        );
-        replica.stop().await;
+        node.until_abandoned("kept").await;
+        assert!(node.is_held("handed-out").await);
+        node.stop().await;
     }
 }
