@@ -80,16 +80,8 @@ impl Opening {
 
     /// Starts the node whose data is in the directory, or the only node of a new cluster.
     pub async fn form(self) -> Node {
-        let open = async |config: ReplicaConfig, peers| {
-            let replica = match Replica::has_identity(&config.data) {
-                true => Replica::open(config, peers).await.unwrap(),
-                false => Replica::form(config, peers, None).await.unwrap(),
-            };
-            assert!(replica.serving(crate::HANG).await, "the replica doesn't serve");
-            replica
-        };
         // In a box, since unoptimised code would copy this large future on the stack of each caller.
-        Box::pin(self.serve(open)).await
+        Box::pin(self.serve(crate::replica::serving_at)).await
     }
 
     /// Serves the replica that `open` makes.

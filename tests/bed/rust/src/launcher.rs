@@ -251,11 +251,6 @@ impl Cluster {
         until("the node stands still", || self.node(index).is_paused());
     }
 
-    /// Lets a paused node go on.
-    pub fn resume(&self, index: usize) {
-        self.node(index).signal("CONT");
-    }
-
     fn launch(&mut self, index: usize, flags: &[&str]) -> &mut Node {
         let has_ended = self.nodes.get_mut(&index).is_none_or(|node| node.ended().is_some());
         assert!(has_ended, "node {index} still runs");

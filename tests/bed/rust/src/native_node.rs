@@ -38,19 +38,6 @@ impl Node {
         Client::connect(self.address).await
     }
 
-    /// Waits until the resource's queue has `wanted` waiters whose clients are connected.
-    pub async fn attached(&self, key: &str, wanted: usize) {
-        until("so many are attached", async || {
-            let queue = self
-                .service
-                .queue(kunci_api::wire::resource(key).unwrap(), &CallSource::default())
-                .await
-                .unwrap();
-            queue.body.waiters.iter().filter(|waiter| waiter.attached).count() == wanted
-        })
-        .await;
-    }
-
     pub async fn is_held(&self, key: &str) -> bool {
         let status =
             self.service.status(kunci_api::wire::resource(key).unwrap(), &CallSource::default()).await;

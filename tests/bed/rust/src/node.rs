@@ -34,11 +34,7 @@ pub struct Node {
 impl Node {
     /// Starts a node on a port, with these flags besides, without waiting for it.
     pub fn spawn(data: &Path, port: u16, flags: &[&str]) -> Self {
-        Self::spawn_at(data, SocketAddr::from(([127, 0, 0, 1], port)), flags)
-    }
-
-    /// The same at any address.
-    pub fn spawn_at(data: &Path, http: SocketAddr, flags: &[&str]) -> Self {
+        let http = SocketAddr::from(([127, 0, 0, 1], port));
         let mut command = Command::new(crate::program());
         command.arg("server").arg("--data").arg(data).args(["--listen", &http.to_string()]).args(flags);
         Self::start(tolerate_slowness(&mut command), http, &data.with_extension("log"))

@@ -130,15 +130,6 @@ impl Database {
             ("PGOPTIONS", String::new()),
         ]
     }
-
-    /// Runs a script with psql, and gives what it printed; `Err` with what it said when it failed.
-    pub fn psql(&self, script: &str) -> Result<String, String> {
-        let mut command = self.command("psql");
-        command.args(["-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1", "-c", script]);
-        let output = command.output().unwrap();
-        let text = |bytes| String::from_utf8_lossy(bytes).trim_end().to_owned();
-        if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
-    }
 }
 
 /// A program of PostgreSQL's: Debian keeps those of the server off the path.

@@ -30,19 +30,27 @@ pub fn config(data: &Path, member: Member) -> ReplicaConfig {
 
 /// Starts the node whose data is in `config.data`, or the only node of a new cluster.
 pub async fn alone(config: ReplicaConfig) -> Result<Replica, OpenError> {
-    let (endpoint, _) = endpoint().await;
+    open_or_form(config, endpoint().await.0).await
+}
+
+/// The same with the usual settings, once it serves.
+pub async fn serving(data: &Path) -> Replica {
+    serving_at(config(data, Member::default()), endpoint().await.0).await
+}
+
+/// Like [`alone`] at this endpoint, once it serves.
+pub(crate) async fn serving_at(config: ReplicaConfig, endpoint: PeerEndpoint) -> Replica {
+    let replica = open_or_form(config, endpoint).await.unwrap();
+    assert!(replica.serving(HANG).await, "the replica doesn't serve");
+    replica
+}
+
+async fn open_or_form(config: ReplicaConfig, endpoint: PeerEndpoint) -> Result<Replica, OpenError> {
     if Replica::has_identity(&config.data) {
         Replica::open(config, endpoint).await
     } else {
         Replica::form(config, endpoint, None).await
     }
-}
-
-/// The same with the usual settings, once it serves.
-pub async fn serving(data: &Path) -> Replica {
-    let replica = alone(config(data, Member::default())).await.unwrap();
-    assert!(replica.serving(HANG).await, "the replica doesn't serve");
-    replica
 }
 
 pub async fn until(what: &str, mut is_so: impl FnMut() -> bool) {

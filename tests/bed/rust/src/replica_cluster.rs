@@ -1,7 +1,7 @@
 //! Several replicas in one process, over loopback, with links that a test can cut.
 
 pub use crate::replica::until;
-use crate::replica::{endpoint, log};
+use crate::replica::{endpoint, log, serving_at};
 use kunci_process::{Arrivals, Network, SimulatedNetwork, SimulatedStream, Stream};
 use kunci_replica::data_directory::DirectoryError;
 use kunci_replica::{
@@ -173,8 +173,7 @@ impl Cluster {
         let mut cluster = Self { nodes: Vec::new(), cuts: Cuts::default(), snapshots, directory };
         let (endpoint, member) = cluster.endpoint(None).await;
         let data = cluster.directory(1);
-        let replica = Replica::form(cluster.config(&data, &member), endpoint, None).await.unwrap();
-        assert!(replica.serving(crate::HANG).await, "the founder doesn't serve");
+        let replica = serving_at(cluster.config(&data, &member), endpoint).await;
         cluster.nodes.push(Node { replica, member, data });
         for _ in 1..count {
             cluster.grow().await;
