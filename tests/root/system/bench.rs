@@ -1,8 +1,8 @@
 //! `kunci bench` against a real node: each workload measures what it says, and leaves nothing behind.
 
-use crate::helpers::{AtNode as _, NOBODY, Running, has, side_by_side};
+use crate::helpers::{AtNode as _, NOBODY, has, side_by_side};
 use kunci_harness::Cluster;
-use kunci_harness::processes::{finish, kunci, run, signal};
+use kunci_harness::processes::{Background, finish, kunci, run, signal};
 use serde_json::{Value, json};
 use std::io::{BufRead as _, BufReader};
 use std::process::Command;
@@ -134,7 +134,7 @@ fn a_node_that_dies_shows_as_errors_by_code_and_as_locks_left_behind() {
 #[test]
 fn people_are_told_which_cluster_is_loaded_and_see_a_table() {
     let nodes = Cluster::of(1).start();
-    let mut bench = Running::start(&mut bench(
+    let mut bench = Background::start(&mut bench(
         &nodes,
         "reads --clients 2 --rate 50 --duration 10m --warm-up 0s --progress",
     ));

@@ -1,15 +1,13 @@
-//! What many of these tests share, besides the test bed: a process that runs beside its test, and commands at one node.
+//! What many of these tests share, besides the test bed: waiting for costly things, and commands at one node.
 
 use kunci_harness::cluster::cluster;
-use kunci_harness::processes::{is_alive, run, signal};
-use kunci_harness::{Cluster, HANG, free_port, tempdir, until_some};
+use kunci_harness::processes::run;
+use kunci_harness::{Cluster, HANG, free_port, until_some};
 use serde_json::Value;
 use std::fmt;
-use std::fs::{self, File};
-use std::process::{Child, Command, Stdio};
+use std::fs;
 use std::sync::LazyLock;
 use std::time::Duration;
-use tempfile::TempDir;
 use tokio::time::Instant;
 
 /// An address at which nobody listens. This process has reserved its port.
@@ -21,63 +19,6 @@ impl fmt::Display for Nobody {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         static PORT: LazyLock<u16> = LazyLock::new(free_port);
         write!(f, "127.0.0.1:{}", *PORT)
-    }
-}
-
-/// A process whose output is kept in a file. It is killed when this is dropped.
-pub(crate) struct Running {
-    process: Child,
-    directory: TempDir,
-}
-
-impl Running {
-    /// Starts the command. Its input stays open until [`Running::finish`], so `cat` runs for as long as a test needs it.
-    pub(crate) fn start(command: &mut Command) -> Self {
-        let directory = tempdir();
-        let log = File::create(directory.path().join("log")).unwrap();
-        command.stdin(Stdio::piped()).stdout(log.try_clone().unwrap()).stderr(log);
-        Self { process: command.spawn().unwrap(), directory }
-    }
-
-    /// Both of its outputs so far.
-    pub(crate) fn said(&self) -> String {
-        fs::read_to_string(self.directory.path().join("log")).unwrap()
-    }
-
-    /// Waits until its output has `text`, and returns all of it.
-    #[track_caller]
-    pub(crate) fn until_said(&self, text: &str) -> String {
-        let look = || (is_alive(self.id()), self.said());
-        let (_, said) = until_seen(text, look, |(runs, said)| !runs || said.contains(text));
-        has(&said, text);
-        said
-    }
-
-    pub(crate) fn id(&self) -> u32 {
-        self.process.id()
-    }
-
-    pub(crate) fn signal(&self, name: &str) {
-        signal(self.id(), name);
-    }
-
-    /// Waits for its end, and returns its exit code.
-    #[track_caller]
-    pub(crate) fn wait(&mut self) -> Option<i32> {
-        until_some("the process ends", || self.process.try_wait().unwrap()).code()
-    }
-
-    /// Closes its input, and waits for its end.
-    #[track_caller]
-    pub(crate) fn finish(&mut self) -> Option<i32> {
-        drop(self.process.stdin.take());
-        self.wait()
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        drop((self.process.kill(), self.process.wait()));
     }
 }
 

@@ -3,9 +3,10 @@
 //! All machines of the page are simulated on this one: 10.N.0.1 is 127.0.N.1 here, each machine has its own directory, and
 //! `kunci server` runs until the page stops it.
 
-use crate::helpers::{Running, until_seen};
+use crate::helpers::until_seen;
 use crate::shell;
 use kunci_harness::console::{Step, is_as_shown, steps};
+use kunci_harness::processes::Background;
 use kunci_harness::{HANG, tempdir};
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -31,7 +32,7 @@ $ export KUNCI_ACCESS_TOKEN_FILE=admin.token
 /// All machines of the page.
 struct Machines {
     directory: tempfile::TempDir,
-    servers: BTreeMap<String, Running>,
+    servers: BTreeMap<String, Background>,
     /// The variables that the operator's shell has set.
     variables: BTreeMap<String, String>,
 }
@@ -106,7 +107,7 @@ impl Machines {
     }
 
     fn start(&mut self, machine: &str, command: &str) {
-        let server = Running::start(&mut self.on(machine, shell::service(command)));
+        let server = Background::start(&mut self.on(machine, shell::service(command)));
         let http: SocketAddr = word_after(command, "--listen").parse().unwrap();
         until_seen("the node listens", || server.said(), |_| TcpStream::connect(http).is_ok());
         assert!(self.servers.insert(machine.to_owned(), server).is_none(), "{machine} runs a node already");

@@ -3,8 +3,9 @@
 //!
 //! The files name fixed ports, so each test runs in a network namespace of its own, which needs root.
 
-use crate::helpers::{Running, until_seen};
+use crate::helpers::until_seen;
 use kunci_harness::node::{Node, metrics_text};
+use kunci_harness::processes::Background;
 use kunci_harness::{HANG, root, tempdir, until};
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
@@ -35,8 +36,8 @@ fn ready_node(directory: &Path, flags: &[&str]) -> Node {
 }
 
 /// Starts a proxy, and waits until the node answers through it.
-fn start_proxy(program: &str, arguments: &[&str], file: &Path) -> Running {
-    let proxy = Running::start(Command::new(program).args(arguments).arg(file));
+fn start_proxy(program: &str, arguments: &[&str], file: &Path) -> Background {
+    let proxy = Background::start(Command::new(program).args(arguments).arg(file));
     let is_ready = |_: &String| call(OWN, "GET", "/readyz", None).is_some_and(|(status, _)| status == 200);
     until_seen("the node answers through the proxy", || proxy.said(), is_ready);
     proxy
@@ -264,7 +265,7 @@ fn events_come_at_once_through_an_nginx_that_knows_nothing_of_them() {
     std::fs::write(&file, format!("events {{}} http {{ access_log off; {server} }}")).unwrap();
     let mut nginx = Command::new("/usr/sbin/nginx");
     nginx.args(["-g", &in_directory(data.path()), "-c"]).arg(&file);
-    let _proxy = Running::start(&mut nginx);
+    let _proxy = Background::start(&mut nginx);
     let plain = |path: &str| {
         let mut stream = TcpStream::connect(PROXY).ok()?;
         write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").ok()?;

@@ -1,9 +1,10 @@
 //! Every command in README.md, the tutorial and the other pages that need only kunci runs, and says what the page shows.
 
-use crate::helpers::{Running, until_seen};
+use crate::helpers::until_seen;
 use crate::shell;
 use kunci_harness::console::{Step, blocks, is_as_shown, steps};
 use kunci_harness::node::call;
+use kunci_harness::processes::Background;
 use kunci_harness::tempdir;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -46,11 +47,11 @@ impl Ports {
 }
 
 /// Starts a page's node or cluster, and waits until it serves.
-fn start(directory: &Path, ports: &Ports, step: &Step<'_>) -> Running {
+fn start(directory: &Path, ports: &Ports, step: &Step<'_>) -> Background {
     let (mut service, http) = (shell::service(step.command), SocketAddr::from(([127, 0, 0, 1], ports.node)));
     service.current_dir(directory).env("KUNCI_LISTEN", http.to_string()).env("KUNCI_PEER", "127.0.0.1:0");
     if step.command.starts_with("kunci server") {
-        let node = Running::start(&mut service);
+        let node = Background::start(&mut service);
         until_seen(
             step.command,
             || node.said(),
@@ -58,7 +59,7 @@ fn start(directory: &Path, ports: &Ports, step: &Step<'_>) -> Running {
         );
         return node;
     }
-    let (cluster, shown) = (Running::start(&mut service), format!("…{}…", step.shown.join("\n")));
+    let (cluster, shown) = (Background::start(&mut service), format!("…{}…", step.shown.join("\n")));
     until_seen(&shown, || cluster.said(), |said| is_as_shown(&shown, said));
     cluster
 }

@@ -1,8 +1,8 @@
 //! A node as a process: settings that it refuses, its log, and its end.
 
-use crate::helpers::{Running, has};
+use crate::helpers::has;
 use crate::shell;
-use kunci_harness::processes::in_directory;
+use kunci_harness::processes::{Background, in_directory};
 use kunci_harness::{Cluster, HANG, tempdir, until};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -10,20 +10,20 @@ use std::path::Path;
 use std::process::Command;
 
 /// `kunci server` as a user types it in this directory. Its ports are free ones, unless `flags` name others.
-fn server(directory: &Path, flags: &str) -> Running {
+fn server(directory: &Path, flags: &str) -> Background {
     let mut command = shell::service(&format!("kunci server {flags}"));
     command.current_dir(directory).env_remove("KUNCI_CONFIG").env_remove("KUNCI_DATA");
-    Running::start(command.env("KUNCI_LISTEN", "127.0.0.1:0").env("KUNCI_PEER", "127.0.0.1:0"))
+    Background::start(command.env("KUNCI_LISTEN", "127.0.0.1:0").env("KUNCI_PEER", "127.0.0.1:0"))
 }
 
 /// Waits for these words in a node's log, and returns the address that follows them.
-fn address_after(node: &Running, words: &str) -> SocketAddr {
+fn address_after(node: &Background, words: &str) -> SocketAddr {
     let said = node.until_said(words);
     let word = said.split_once(words).unwrap().1.split_whitespace().next().unwrap();
     word.trim_end_matches([';', ',', '.']).parse().unwrap()
 }
 
-fn address(node: &Running) -> SocketAddr {
+fn address(node: &Background) -> SocketAddr {
     address_after(node, "serving clients on ")
 }
 
@@ -218,7 +218,7 @@ fn config_show_says_where_each_value_comes_from() {
 }
 
 /// A node that speaks TLS with clients that have a certificate, in a directory with all that they need.
-fn node_with_tls(directory: &Path) -> Running {
+fn node_with_tls(directory: &Path) -> Background {
     for made in ["cert ca", "cert node 1 --host 127.0.0.1", "cert client admin"] {
         let (code, said) = in_directory(directory, kunci_harness::program(), made, "");
         assert_eq!(code, Some(0), "{made}: {said}");

@@ -2,12 +2,14 @@
 
 pub use crate::until;
 
-use crate::HANG;
+use crate::{HANG, until_some};
+use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
+use std::borrow::BorrowMut;
 use std::fs::File;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
-use tempfile::NamedTempFile;
+use tempfile::TempDir;
 
 /// The result of a command that has exited.
 #[derive(Debug)]
@@ -36,43 +38,77 @@ pub fn finish(child: Child) -> Ran {
     Ran { code: status.code(), stdout: text(stdout), stderr: text(stderr) }
 }
 
-/// A running command whose output can be read meanwhile. It is killed when this is dropped.
+/// A running command whose output can be read meanwhile. Dropping it kills the process, and shows its output if the test is failing.
 pub struct Background {
-    child: Option<Child>,
-    output: NamedTempFile,
+    process: Child,
+    directory: TempDir,
 }
 
 impl Background {
-    pub fn start(mut command: Command) -> Self {
-        let output = NamedTempFile::new().unwrap();
-        let file = || File::options().append(true).open(&output).unwrap();
-        Self { child: Some(command.stdout(file()).stderr(file()).spawn().unwrap()), output }
+    /// Starts the command. Its input stays open until [`Background::finish`], so `cat` runs for as long as a test needs it.
+    pub fn start(mut command: impl BorrowMut<Command>) -> Self {
+        let directory = crate::tempdir();
+        let log = File::create(directory.path().join("log")).unwrap();
+        let command = command.borrow_mut().stdin(Stdio::piped()).stdout(log.try_clone().unwrap()).stderr(log);
+        Self { process: command.spawn().unwrap(), directory }
     }
 
-    /// Waits for a whole line with this text, and returns all output so far.
+    /// Both of its outputs so far.
+    pub fn said(&self) -> String {
+        String::from_utf8_lossy(&std::fs::read(self.directory.path().join("log")).unwrap()).into_owned()
+    }
+
+    /// Waits for a whole line with this text, and returns all whole lines so far. Fails if the process ends without that line.
+    #[track_caller]
     pub fn until_said(&self, text: &str) -> String {
-        crate::until_some(text, || {
-            std::fs::read_to_string(&self.output).ok().filter(|all| all.contains(text) && all.ends_with('\n'))
-        })
+        let lines = until_some(text, || {
+            let (has_ended, mut lines) = (self.has_ended(), self.said());
+            lines.truncate(lines.rfind('\n').map_or(0, |last| last + 1));
+            (has_ended || lines.contains(text)).then_some(lines)
+        });
+        assert!(lines.contains(text), "the process ended without a line with {text:?}");
+        lines
+    }
+
+    pub fn id(&self) -> u32 {
+        self.process.id()
     }
 
     pub fn signal(&self, name: &str) {
-        signal(self.child.as_ref().unwrap().id(), name);
+        signal(self.id(), name);
     }
 
-    /// Waits for its end, and expects this exit code, and this text in its output.
+    /// Waits for its end, and returns its exit code.
+    #[track_caller]
+    pub fn wait(&mut self) -> Option<i32> {
+        until_some("the process ends", || self.process.try_wait().unwrap()).code()
+    }
+
+    /// Closes its input, and waits for its end.
+    #[track_caller]
+    pub fn finish(&mut self) -> Option<i32> {
+        drop(self.process.stdin.take());
+        self.wait()
+    }
+
+    /// Like [`Background::finish`], and expects this exit code, and this text in its output.
     #[track_caller]
     pub fn exits(mut self, code: i32, message: &str) {
-        let ran = finish(self.child.take().unwrap());
-        let all = std::fs::read_to_string(&self.output).unwrap();
-        assert!(ran.code == Some(code) && all.contains(message), "{:?}: {all}", ran.code);
+        assert_eq!(self.finish(), Some(code));
+        assert!(self.said().contains(message), "the process didn't say {message:?}");
+    }
+
+    fn has_ended(&self) -> bool {
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        !matches!(waitid(WaitId::Pid(Pid::from_child(&self.process)), options), Ok(None))
     }
 }
 
 impl Drop for Background {
     fn drop(&mut self) {
-        if let Some(child) = &mut self.child {
-            drop((child.kill(), child.wait()));
+        drop((self.process.kill(), self.process.wait()));
+        if std::thread::panicking() {
+            eprintln!("process {} said:\n{}", self.id(), self.said());
         }
     }
 }

@@ -1,10 +1,10 @@
 //! Access tokens on the command line, when something goes wrong.
 
 use crate::callers::AS_ADMIN;
-use crate::helpers::{AtNode as _, NOBODY, Running, has};
+use crate::helpers::{AtNode as _, NOBODY, has};
 use kunci_harness::cluster::{refused, words};
 use kunci_harness::node::call_with;
-use kunci_harness::processes::run;
+use kunci_harness::processes::{Background, run};
 use kunci_harness::{Cluster, tempdir, until};
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
@@ -89,7 +89,7 @@ fn a_waiter_hears_of_its_unlimited_wait_with_or_without_the_right_to_read() {
     );
 
     for (caller, hears) in [(AS_ADMIN, r#"held by "c d" under"#), (job, "you may not read who holds it")] {
-        let waiter = Running::start(nodes.command(&format!("acquire {caller}")).arg("a b"));
+        let waiter = Background::start(nodes.command(&format!("acquire {caller}")).arg("a b"));
         let said = waiter.until_said("has no limit");
         assert!(said.contains(r#"waiting for "a b""#) && said.contains(hears), "{said}");
     }

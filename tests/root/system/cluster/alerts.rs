@@ -1,7 +1,8 @@
 //! The alerts of `deploy/` in a real Prometheus, which watches a real cluster.
 
-use crate::helpers::{Running, until_seen};
+use crate::helpers::until_seen;
 use kunci_harness::cluster::acquire;
+use kunci_harness::processes::Background;
 use kunci_harness::{Cluster, free_port, root, until, until_some};
 use serde_json::Value;
 use std::io::{Read as _, Write as _};
@@ -13,7 +14,7 @@ const WAITERS: usize = 300;
 
 /// A running Prometheus; killed when dropped.
 struct Prometheus {
-    _process: Running,
+    _process: Background,
     http: SocketAddr,
 }
 
@@ -34,7 +35,7 @@ impl Prometheus {
         let http = SocketAddr::from(([127, 0, 0, 1], free_port()));
         let mut prometheus = Command::new("prometheus");
         prometheus.args(["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb"]).current_dir(directory);
-        Self { _process: Running::start(prometheus.arg(format!("--web.listen-address={http}"))), http }
+        Self { _process: Background::start(prometheus.arg(format!("--web.listen-address={http}"))), http }
     }
 
     /// A request to its API.

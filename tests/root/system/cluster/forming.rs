@@ -1,8 +1,8 @@
 //! `kunci cluster form`, `kunci cluster repair` and the probes: what a supervisor or a job runs unattended.
 
-use crate::helpers::{AtNode as _, NOBODY, Running, has};
+use crate::helpers::{AtNode as _, NOBODY, has};
 use kunci_harness::cluster::{acquire, done, holder, kunci, refused, voters, words};
-use kunci_harness::processes::run;
+use kunci_harness::processes::{Background, run};
 use kunci_harness::{Cluster, tempdir, until, until_some};
 
 /// The flag that names some nodes, in this order.
@@ -65,7 +65,7 @@ fn mend_replaces_an_emptied_member_unless_its_data_comes_back_or_the_quorum_is_g
     nodes.kill(0);
     std::fs::rename(nodes.data(0), &unmounted).unwrap();
     nodes.start_node(0);
-    let mut mend = Running::start(&mut nodes.command("cluster mend --after 6s"));
+    let mut mend = Background::start(&mut nodes.command("cluster mend --after 6s"));
     mend.until_said("without data: node 1");
     // It stands still until the data is back, however long that takes.
     mend.signal("STOP");

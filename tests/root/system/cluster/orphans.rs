@@ -1,6 +1,6 @@
 //! As the first process of a container, kunci gets the orphans of all its processes.
 
-use crate::helpers::Running;
+use kunci_harness::processes::Background;
 use kunci_harness::{free_base_port, program, tempdir};
 use std::process::Command;
 
@@ -19,7 +19,7 @@ fn buries_orphans(words: &str, ready: &str) {
     );
     let (mut command, directory) = (Command::new("unshare"), tempdir());
     command.args(["--kill-child", "--pid", "--mount-proc", "sh", "-c", &script]).current_dir(&directory);
-    let mut running = Running::start(&mut command);
+    let mut running = Background::start(&mut command);
     assert_eq!((running.wait(), running.said().as_str()), (Some(0), "buried\n"), "{words}");
 }
 

@@ -1,9 +1,10 @@
 //! `kunci exec`: the lock is lost, or nearly. The "wrapper" is the `kunci exec` process, and the "group" its command's processes.
 
 use crate::death_watch::{DeathWatch, TTL, WITH_TTL};
-use crate::helpers::{Running, has, side_by_side};
+use crate::helpers::{has, side_by_side};
 use kunci_harness::fake::commands::{Supervised, deaf_pair, exec, finish, is_alive, pids};
 use kunci_harness::fake::{Fake, NodeCondition};
+use kunci_harness::processes::Background;
 use kunci_harness::{tempdir, until};
 use std::path::Path;
 use tokio::time::Instant;
@@ -16,11 +17,13 @@ fn sleeper(file: &Path) -> String {
     format!("sh -c 'echo $$ >> {}; exec sleep 1000'", file.display())
 }
 
-/// Waits until the lease has just been renewed.
-fn until_renewed(fake: &Fake) {
+/// Puts the server into this condition just after a renewal, and returns when the lease ends.
+fn fail_after_a_renewal(fake: &Fake, condition: NodeCondition) -> Instant {
     let renewed_at = || fake.state().held.as_ref().unwrap().renewed_at;
     let before = renewed_at();
     until("it renews", || renewed_at() > before);
+    fake.set(condition);
+    renewed_at() + TTL
 }
 
 /// The server keeps the lease until its TTL after the last renewal that it saw; the group is dead before.
@@ -33,12 +36,10 @@ fn when_the_server_falls_silent_the_whole_group_is_dead_before_the_lease_ends() 
             let fake = Fake::start();
             let running = Supervised::start(PAIRS[pair], |script| exec(&fake, WITH_TTL, script));
             let watch = DeathWatch::begin(&running.wrapper);
-            until_renewed(&fake);
-            fake.set(weather);
-            let renewed_at = fake.state().held.as_ref().unwrap().renewed_at;
+            let ends_at = fail_after_a_renewal(&fake, weather);
 
             let case = format!("{pair} {weather:?}");
-            watch.expect_kept_and_dead_before(renewed_at + TTL, &case, || running.is_alive());
+            watch.expect_kept_and_dead_before(ends_at, &case, || running.is_alive());
             assert_eq!(finish(running.wrapper).code, Some(76));
         },
     );
@@ -50,7 +51,7 @@ fn failed_renewals_stop_nothing_when_one_gets_through_in_time() {
     side_by_side([Silent, Broken, NoQuorum, AnswerLost, Teapot], |weather| {
         let fake = Fake::start();
         let mut running =
-            Running::start(&mut exec(&fake, "--ttl 12s --grace 100ms", "echo holding; cat; exit 7"));
+            Background::start(&mut exec(&fake, "--ttl 12s --grace 100ms", "echo holding; cat; exit 7"));
         running.until_said("holding");
         // An unanswered attempt takes a sixth of the TTL; the other failures come at once.
         fake.shower(weather, if weather == Silent { 1 } else { 3 });
@@ -63,7 +64,7 @@ fn failed_renewals_stop_nothing_when_one_gets_through_in_time() {
 #[test]
 fn a_command_that_outlasts_its_ttl_keeps_the_lock_by_three_renewals_in_each() {
     let (fake, began_at) = (Fake::start(), Instant::now());
-    let mut running = Running::start(&mut exec(&fake, WITH_TTL, "cat; exit 8"));
+    let mut running = Background::start(&mut exec(&fake, WITH_TTL, "cat; exit 8"));
 
     until("it has renewed five times", || fake.requests("renew").len() >= 5);
 
@@ -96,10 +97,8 @@ fn nobody_who_leaves_standard_error_unread_keeps_the_group_alive_past_the_deadli
     let mut wrapper = exec(&fake, WITH_TTL, &script).spawn().unwrap();
     let command = pids(&file, 1)[0];
     let watch = DeathWatch::begin(&wrapper);
-    until_renewed(&fake);
-    fake.set(NodeCondition::Silent);
-    let renewed_at = fake.state().held.as_ref().unwrap().renewed_at;
-    watch.expect_dead_before(renewed_at + TTL, "a full pipe", || is_alive(command));
+    let ends_at = fail_after_a_renewal(&fake, NodeCondition::Silent);
+    watch.expect_dead_before(ends_at, "a full pipe", || is_alive(command));
     // Now the pipe is read, and the wrapper can write its message.
     drop(wrapper.stderr.take());
     assert_eq!(finish(wrapper).code, Some(76));

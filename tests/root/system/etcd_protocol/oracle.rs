@@ -6,9 +6,9 @@
 
 use crate::etcd_protocol::calls::{PROTOCOLS, under};
 use crate::etcd_protocol::client::Client;
-use crate::helpers::Running;
 use kunci_compat::etcd::wire::*;
 use kunci_harness::node::call;
+use kunci_harness::processes::Background;
 use kunci_harness::{Cluster, finished, free_port, until_some};
 use proptest::collection::vec;
 use proptest::option;
@@ -325,7 +325,7 @@ fn a_random_program_gets_the_answers_that_etcd_gives() {
     let (url, peer) = (format!("http://{address}"), format!("http://{peer}"));
     let mut etcd = Command::new("etcd");
     etcd.args(["--listen-client-urls", &url, "--advertise-client-urls", &url, "--listen-peer-urls", &peer]);
-    let _etcd = Running::start(etcd.current_dir(nodes.directory()));
+    let _etcd = Background::start(etcd.current_dir(nodes.directory()));
     until_some("etcd serves", || {
         call(address, "GET", "/health", None).ok().filter(|(status, _)| *status == 200)
     });

@@ -1,8 +1,7 @@
 //! `kunci elect`: what the sidecar reports, and when.
 
-use crate::helpers::Running;
 use kunci_harness::node::call;
-use kunci_harness::processes::{is_alive, pids};
+use kunci_harness::processes::{Background, is_alive, pids};
 use kunci_harness::server::{Server, deaf_pair, kunci, signal};
 use kunci_harness::{HANG, free_port, tempdir, until};
 use serde_json::Value;
@@ -14,7 +13,7 @@ use tokio::time::Instant;
 
 /// A running `kunci elect r`, in a directory of its own; killed when dropped.
 struct Elector {
-    process: Running,
+    process: Background,
     address: SocketAddr,
     directory: TempDir,
 }
@@ -28,7 +27,7 @@ impl Elector {
         let (address, directory) = (SocketAddr::from(([127, 0, 0, 1], free_port())), tempdir());
         let mut command = kunci(&format!("elect r --listen {address} {options}"));
         command.args(server.option("native")).args(hooks);
-        let process = Running::start(command.current_dir(&directory));
+        let process = Background::start(command.current_dir(&directory));
         process.until_said("serving at");
         Self { process, address, directory }
     }

@@ -1,7 +1,8 @@
 //! `kunci exec` over the native protocol: the lock is lost, or nearly.
 
 use crate::death_watch::{DeathWatch, TTL, WITH_TTL};
-use crate::helpers::{Running, has, side_by_side};
+use crate::helpers::{has, side_by_side};
+use kunci_harness::processes::Background;
 use kunci_harness::server::{Server, Supervised, deaf_pair, exec, finish, kunci, signal};
 use kunci_harness::{tempdir, until};
 use std::path::Path;
@@ -91,7 +92,7 @@ fn after_a_pause_past_the_lease_the_command_is_dead_at_once_and_the_successor_ke
 fn a_command_outlives_a_node_that_starts_again_and_ends_with_its_own_code() {
     let mut server = Server::start();
     let mut running =
-        Running::start(&mut exec(&server, "r", "--ttl 15s --grace 100ms", "echo holding; cat; exit 7"));
+        Background::start(&mut exec(&server, "r", "--ttl 15s --grace 100ms", "echo holding; cat; exit 7"));
     running.until_said("holding");
 
     server = server.restarted(Duration::from_millis(800));
@@ -105,7 +106,7 @@ fn a_command_outlives_a_node_that_starts_again_and_ends_with_its_own_code() {
 #[test]
 fn a_release_that_nobody_hears_does_not_hide_the_commands_code() {
     let server = Server::start();
-    let mut running = Running::start(&mut exec(&server, "r", "--ttl 1h", "echo holding; cat; exit 3"));
+    let mut running = Background::start(&mut exec(&server, "r", "--ttl 1h", "echo holding; cat; exit 3"));
     running.until_said("holding");
 
     signal(server.pid(), "STOP");

@@ -1,6 +1,7 @@
 //! A user who waits for a lock, or is refused, sees who holds it. The text is the same for each command and both protocols.
 
-use crate::helpers::{Running, side_by_side};
+use crate::helpers::side_by_side;
+use kunci_harness::processes::Background;
 use kunci_harness::server::{Server, exec, kunci, run};
 use kunci_harness::until;
 use std::time::Duration;
@@ -48,9 +49,9 @@ fn who_waits_and_who_is_refused_is_told_who_has_the_lock_in_the_same_words() {
 fn a_waiter_prints_one_message_for_each_holder() {
     let server = Server::start();
     server.hold("--ttl 10m --owner w-1");
-    let mut second = Running::start(&mut exec(&server, "r", "--owner w-2", "cat"));
+    let mut second = Background::start(&mut exec(&server, "r", "--owner w-2", "cat"));
     until("it waits", || server.status("r")["queueLength"] == 1);
-    let mut third = Running::start(&mut exec(&server, "r", "--owner w-3", "true"));
+    let mut third = Background::start(&mut exec(&server, "r", "--owner w-3", "true"));
     third.until_said("held by w-1");
     // It asks again in this time.
     std::thread::sleep(Duration::from_millis(1_500));

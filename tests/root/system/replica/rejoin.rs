@@ -4,12 +4,11 @@
 mod lost_end;
 mod upgrade;
 
-use crate::helpers::Running;
 use kunci_core::LockTable;
 use kunci_core::command::{Command, Proof, Release, SetPolicy};
 use kunci_core::reply::{Reply, SetPolicyReply};
 use kunci_harness::commands::{acquire, decided, final_reply, grant, held};
-use kunci_harness::processes::is_alive;
+use kunci_harness::processes::{Background, is_alive};
 use kunci_harness::replica_cluster::{Cluster, NewNode, Node, until};
 use kunci_harness::{ELECTION_TIMEOUT, replica, tempdir};
 use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
@@ -175,7 +174,7 @@ fn return_and_die(node: &Node, data: &Path, after: Duration) {
         "--nocapture",
         "--test-threads=1",
     ]);
-    let member = Running::start(command.env(DATA, data).env(PEER, &node.member.peer));
+    let member = Background::start(command.env(DATA, data).env(PEER, &node.member.peer));
     member.until_said(OPENING);
     std::thread::sleep(after);
     assert!(is_alive(member.id()), "the member ended by itself: {}", member.said());

@@ -5,10 +5,11 @@
 //! tests/root/packages/services.sh runs the page as it stands.
 
 use super::advice::{commands_in, due_at, section};
-use crate::helpers::{Running, until_seen};
+use crate::helpers::until_seen;
 use crate::shell;
 use kunci_harness::console::{Step, is_as_shown, steps};
 use kunci_harness::node::tolerate_slowness;
+use kunci_harness::processes::Background;
 use kunci_harness::{free_base_port, tempdir};
 use serde_json::Value;
 use std::cell::RefCell;
@@ -36,7 +37,7 @@ pub(super) fn days_later(days: i32, command: &str) -> String {
 }
 
 pub(super) struct Site {
-    pub(super) nodes: BTreeMap<String, Running>,
+    pub(super) nodes: BTreeMap<String, Background>,
     /// The advice that the test has yet to follow.
     due: RefCell<BTreeSet<String>>,
     /// The variables and functions of the operator's shell.
@@ -115,18 +116,18 @@ impl Site {
         directory
     }
 
-    fn shell(&self, machine: &str, command: &str) -> Running {
+    fn shell(&self, machine: &str, command: &str) -> Background {
         let profile = if machine.is_empty() { &self.profile } else { "" };
         let mut bash = Command::new("bash");
         bash.args(["-ec", &self.here(&format!("{STAND_INS}\n{profile}{command}"))])
             .current_dir(self.directory(machine));
         bash.env("PATH", shell::search_path())
             .envs(["HOME", "XDG_CONFIG_HOME"].map(|name| (name, self.home.path())));
-        Running::start(tolerate_slowness(&mut bash))
+        Background::start(tolerate_slowness(&mut bash))
     }
 
     /// Starts a program on the operator's machine.
-    pub(super) fn spawn(&self, command: &str) -> Running {
+    pub(super) fn spawn(&self, command: &str) -> Background {
         self.shell("", &format!("exec {command}"))
     }
 
