@@ -19,8 +19,8 @@ impl LockTable {
     /// The table of a new cluster that goes on at `revision`, made from this table of a backup.
     ///
     /// Policy, access, closures and delays are kept. Waiters, sessions, logins and remembered requests are dropped. Leases
-    /// and keys end, and each leaves its resources closed for as long as one more renewal would have kept it. From feature level
-    /// 4, keys without an end stay. So do the znodes that aren't ephemeral.
+    /// and keys end, and each leaves its resources closed for as long as one more renewal would have kept it. Keys without an
+    /// end stay. So do the znodes that aren't ephemeral.
     ///
     /// The backup can't know who was granted after it was saved, so all resources are also closed
     /// for `close_for`. These times count in cluster time, which begins to pass when the new cluster serves.

@@ -29,7 +29,7 @@ pub(crate) enum RestoredKey {
 impl LockTable {
     /// `skipped` is the number of revisions that the lost history can have had.
     pub(crate) fn restored_key(&self, key: &KeyRecord, skipped: u64) -> RestoredKey {
-        if key.end == KeyEnd::Never && self.feature_level() >= FeatureLevel::LASTING_KEYS {
+        if key.end == KeyEnd::Never {
             return RestoredKey::Kept(Arc::new(KeyRecord {
                 value: raised(&key.value, skipped),
                 ..key.clone()
@@ -89,9 +89,6 @@ impl LockTable {
     /// name, so the delay of the old key wouldn't stop it.
     pub(crate) fn delays_of_locks(&self) -> BTreeMap<ResourceName, Holding> {
         let (records, mut delays) = (self.store.records(), BTreeMap::<_, Holding>::new());
-        if self.feature_level() < FeatureLevel::RECOVERY {
-            return delays;
-        }
         let is_own = |name: &ResourceName| {
             !name.as_str().is_empty()
                 && self.federation().is_none_or(|view| view.placements.of_name(name).cell == view.me)
