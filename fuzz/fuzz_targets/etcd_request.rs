@@ -7,7 +7,6 @@ use http_body_util::BodyExt as _;
 use kunci_api::wire::{Code, Problem};
 use kunci_compat::etcd::{EtcdServer, is_gateway_path};
 use kunci_compat::{ClusterFacts, KeyAnswer, KeyWatch, Keys, ProtocolClient, ProtocolNode, ProtocolResult};
-use kunci_core::FeatureLevel;
 use kunci_core::key::{KeyOperation, KeyRequest, KeySelection, KeyView, TRANSACTION_SIZE_MAX};
 use kunci_types::{Owner, ResourceName, ResourceScope, Revision};
 use libfuzzer_sys::fuzz_target;
@@ -31,10 +30,6 @@ fn check(keys: &KeySelection) {
 impl ProtocolNode for Refusing {
     fn keys_for(&self, _: &ProtocolClient, _: Option<&str>) -> Arc<dyn Keys> {
         Arc::new(Self)
-    }
-
-    fn feature_level(&self) -> FeatureLevel {
-        FeatureLevel::NEWEST
     }
 
     fn leaderless(&self) -> BoxFuture<'_, ()> {

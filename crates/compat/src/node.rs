@@ -6,7 +6,6 @@
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use kunci_api::wire::{Code, Problem};
-use kunci_core::FeatureLevel;
 use kunci_core::key::{KeyEvent, KeyReply, KeyRequest, KeySelection, KeyView};
 use kunci_process::stall::InputWatch;
 use kunci_types::{ClientAddress, Credentials, NodeId, RaftTerm, ResourceName, Revision};
@@ -17,9 +16,6 @@ use std::time::Duration;
 pub trait ProtocolNode: Send + Sync + 'static {
     /// The keys as one client may use them. `access_token` is the unchecked text that the client presented.
     fn keys_for(&self, client: &ProtocolClient, access_token: Option<&str>) -> Arc<dyn Keys>;
-
-    /// The cluster's feature level, as far as this node knows it.
-    fn feature_level(&self) -> FeatureLevel;
 
     /// Whether the cluster is a priority cluster, which may merge the states of two leaders.
     fn is_best_effort(&self) -> bool {

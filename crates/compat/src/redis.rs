@@ -49,7 +49,6 @@ use decide::{Decided, WaitingJobs};
 use futures::future::BoxFuture;
 use glob::Glob;
 use hot::HotNames;
-use kunci_core::FeatureLevel;
 use kunci_core::key::ValueTag;
 use kunci_process::BoxedStream;
 use kunci_types::NodeId;
@@ -57,7 +56,7 @@ use polled::PolledKeys;
 use script::ScriptCache;
 use sentinel::Sentinel;
 use std::ops::Deref;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -106,7 +105,6 @@ pub struct RedisParts {
     node: Arc<dyn RedisNode>,
     clock: DayClock,
     sentinel: Sentinel,
-    has_time_of_day: AtomicBool,
     settings: RedisSettings,
     scripts: Arc<ScriptCache>,
     subscribers: Arc<Subscribers>,
@@ -134,7 +132,6 @@ impl RedisServer {
             node,
             clock: DayClock::default(),
             sentinel: Sentinel::new(&settings),
-            has_time_of_day: AtomicBool::default(),
             settings,
             scripts: Arc::default(),
             subscribers,
@@ -167,19 +164,9 @@ impl RedisServer {
         self.sentinel.view.send_replace(view);
     }
 
-    /// Whether this node knows that the cluster has reached [`FeatureLevel::TIME_OF_DAY`].
-    fn has_time_of_day(&self) -> bool {
-        if !self.has_time_of_day.load(Ordering::Relaxed)
-            && self.node.feature_level() >= FeatureLevel::TIME_OF_DAY
-        {
-            self.has_time_of_day.store(true, Ordering::Relaxed);
-        }
-        self.has_time_of_day.load(Ordering::Relaxed)
-    }
-
-    /// This node in the tag of a value; `None` until the cluster's feature level has tags.
+    /// This node in the tag of a value; `None` until the node belongs to a cluster, and a client has been admitted.
     fn own_tag(&self, keys: &dyn Keys) -> Option<ValueTag> {
-        if self.own_tag.get().is_none() && self.node.feature_level() >= FeatureLevel::LASTING_KEYS {
+        if self.own_tag.get().is_none() {
             let id = keys.cluster_ids()?.node_id;
             self.own_tag.get_or_init(|| ValueTag::node(id));
         }

@@ -29,7 +29,6 @@ pub use watchers::TreeWatchers;
 use crate::{ProtocolClient, ProtocolNode};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use kunci_core::FeatureLevel;
 use kunci_core::key::tree::{ChildListing, TreeCall};
 use kunci_process::{BoxedStream, LogThrottle};
 use kunci_types::{ResourceName, Ttl};
@@ -96,10 +95,6 @@ impl ZooKeeperServer {
     #[must_use]
     pub fn with_local_reads(self, has_local_reads: bool) -> Self {
         Self { has_local_reads, ..self }
-    }
-
-    fn has_acls(&self) -> bool {
-        self.node.feature_level() >= FeatureLevel::RECIPES
     }
 
     /// Serves one connection, from its first byte, until it ends. Once `stop` is cancelled, the requests that are being

@@ -77,7 +77,7 @@ impl Replica {
         self.parts.leadership.term.check_served()?;
         // Only a command that needs a raised feature level has to read the level in force.
         let level = commands.iter().map(Command::feature_level).max().unwrap_or(FeatureLevel::FIRST);
-        if level > FeatureLevel::FIRST && level > self.parts.feature_level() {
+        if level > FeatureLevel::LOWEST_SERVED && level > self.parts.feature_level() {
             return Err(Refusal::NotEnabled);
         }
         if self.parts.is_storage_low() && commands.iter().any(|command| self.is_new(command)) {

@@ -289,8 +289,7 @@ impl Service {
         from: &CallSource,
     ) -> Outcome<PolicyAnswer> {
         let admitted = self.admit(from, CallKind::ChangePolicy, ResourceScope::everything()).await?;
-        let current =
-            self.read(&admitted, |table| (read::shown_policy(table), table.policy_revision())).await?;
+        let current = self.read(&admitted, |table| (table.policy().clone(), table.policy_revision())).await?;
         let command = policy_command(change, &current.value.0, current.value.1)
             .map_err(|problem| self.refused_at(*problem, &current))?;
         let SetPolicy { replaces, policy } = command.clone();

@@ -13,8 +13,10 @@ use serde_json::{Value, json};
 
 pub(crate) async fn join(root: &Node, name: &str, new: &Node) {
     for node in [root, new] {
-        until("the cluster has its feature level", async || node.get("/cells/candidate").await.status == 200)
-            .await;
+        until("the cluster has recorded its addresses", async || {
+            node.get("/cells/candidate").await.status == 200
+        })
+        .await;
     }
     let candidate = &new.get("/cells/candidate").await.body["candidate"];
     let added = ok(root.post("/cells/add", json!({"name": name, "candidate": candidate})).await);

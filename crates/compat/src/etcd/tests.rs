@@ -14,7 +14,6 @@ use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _};
 use kunci_api::wire::{Code, Problem};
-use kunci_core::FeatureLevel;
 use kunci_core::key::{
     KeyEvent, KeyReply, KeyRequest, KeySelection, KeyView, OperationResult, Transaction, TransactionOutcome,
     ViewOf,
@@ -43,10 +42,6 @@ struct ScriptedNode {
 impl ProtocolNode for ScriptedNode {
     fn keys_for(&self, _: &ProtocolClient, _: Option<&str>) -> Arc<dyn Keys> {
         Arc::new(self.clone())
-    }
-
-    fn feature_level(&self) -> FeatureLevel {
-        FeatureLevel::NEWEST
     }
 
     fn leaderless(&self) -> BoxFuture<'_, ()> {

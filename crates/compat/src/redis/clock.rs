@@ -62,7 +62,7 @@ impl DayClock {
 }
 
 impl RedisServer {
-    /// A reading that is good for this use. A cluster whose feature level has no time of day uses this node's wall clock.
+    /// A reading that is good for this use.
     pub(crate) async fn time_of_day(&self, keys: &dyn Keys, used: ClockUse) -> ProtocolResult<DayReading> {
         let (last, asked) = (*self.clock.last(), boot_now());
         let counted_on = |last: RemoteTime| {
@@ -74,15 +74,7 @@ impl RedisServer {
         {
             return Ok(counted_on(last));
         }
-        // This node may be behind, so only the leader can say that the level is too low.
-        let probe = if self.has_time_of_day() { None } else { ask(keys, Duration::ZERO).await.err() };
-        let reading = match probe {
-            None => ask(keys, self.node.wall_time().await?).await?,
-            Some(problem) if matches!(problem.code, Code::NotEnabled | Code::Invalid) => {
-                DayReading { time: since_1970(), revision: Some(u64::MAX) }
-            }
-            Some(problem) => return Err(problem),
-        };
+        let reading = ask(keys, self.node.wall_time().await?).await?;
         let last = *self.clock.last().insert(RemoteTime { time: reading.time, asked, arrived: boot_now() });
         Ok(if used == ClockUse::Converts { counted_on(last) } else { reading })
     }

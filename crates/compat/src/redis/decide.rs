@@ -97,7 +97,6 @@ impl KeyUser {
             database: self.database,
             arrived,
             time_of_day: arrived,
-            has_tags: self.server.own_tag(&*self.keys).is_some(),
             is_tracking: tracking == TrackingUse::TracksReads,
             budget: QUICK_BUDGET,
             subscribers: &self.server.subscribers,

@@ -31,8 +31,6 @@ pub(crate) struct RunContext<'a> {
     pub(crate) arrived: Duration,
     /// The cluster's time of day, from 1970. Until that is known it is a guess, and a run that uses it doesn't count.
     pub(crate) time_of_day: Duration,
-    /// Whether the cluster's feature level has tagged values.
-    pub(crate) has_tags: bool,
     /// Whether the client wants to hear of changes to the keys that it reads.
     pub(crate) is_tracking: bool,
     pub(crate) budget: ScriptBudget,
@@ -362,7 +360,7 @@ impl<'a> KeyDraft<'a> {
         };
         let mut tag =
             ValueTag::of(&value).without(ValueTag::WITHOUT_TTL.with(ValueTag::STATE).with(ValueTag::EXEMPT));
-        if is_without_ttl && (self.context.has_tags || tag != ValueTag::NONE) {
+        if is_without_ttl {
             // A string is taken for a lock, which must not outlive a dead holder for ever. But scripts set the numbers of semaphores
             // and latches.
             let is_state =

@@ -81,7 +81,6 @@ fn run(job: &KeyJob) {
         database: RedisDatabase::default(),
         arrived: std::time::Duration::from_secs(1 << 30),
         time_of_day: std::time::Duration::from_secs(1 << 30),
-        has_tags: true,
         is_tracking: true,
         budget: QUICK_BUDGET,
         subscribers: &Subscribers::default(),

@@ -1,6 +1,6 @@
 //! Serves the requests of one connection in their order. One request to the leader is under way, with all consecutive calls.
 
-use super::credentials::{self, DigestLogin, KeeperCredentials};
+use super::credentials::{DigestLogin, KeeperCredentials};
 use super::fault::{KeeperCode, Rejection, RepeatedRejection, Served};
 use super::handshake::SessionHandshake;
 use super::request::{self, CallPurpose, KeeperRequest, REQUEST_BYTES_MAX, RequestQueue, op};
@@ -12,10 +12,9 @@ use super::wire::{JuteStream, REFUSAL_PAUSE};
 use super::{ZooKeeperServer, four_letters};
 use crate::ProtocolClient;
 use futures::StreamExt as _;
-use kunci_core::FeatureLevel;
 use kunci_core::key::tree::{
-    CallOutcome, CallResult, ReadOf, TREE_OPERATIONS_MAX, TreeCall, TreeCalls, ZnodeFault, ZnodeWrite,
-    is_of_latch, without_recipe_suffix,
+    CallOutcome, CallResult, TREE_OPERATIONS_MAX, TreeCall, TreeCalls, ZnodeFault, ZnodeWrite, is_of_latch,
+    without_recipe_suffix,
 };
 use kunci_process::{BoxedStream, now, since, since_1970, sleep_until, timeout_at};
 use kunci_types::{Owner, ResourceName, Revision};
@@ -230,13 +229,7 @@ impl KeeperConnection<'_> {
                 Ok(calls) => {
                     let (is_alone, dispatched) = (calls.len() == 1, self.watches.dispatched());
                     let (owner, wall_ms) = (self.owner.clone(), since_1970().as_millis() as u64);
-                    let identities = self
-                        .credentials
-                        .identities
-                        .iter()
-                        .filter(|_| self.server.has_acls())
-                        .cloned()
-                        .collect();
+                    let identities = self.credentials.identities.clone();
                     let calls = TreeCalls { owner, wall_ms, identities, calls };
                     match self.session.run(calls, self.server.has_local_reads).await {
                         // A read may be older than a change that this node applied before the leader did.
@@ -331,22 +324,12 @@ impl KeeperConnection<'_> {
 
     /// A call as the leader gets it.
     fn with_acls(&self, mut call: TreeCall) -> Served<TreeCall> {
-        match &mut call {
-            TreeCall::Read(_, of @ ReadOf::Acl) if !self.server.has_acls() => *of = ReadOf::Stat,
-            TreeCall::Read(..) => {}
-            TreeCall::Write(writes) => {
-                for (_, write) in writes {
-                    if let ZnodeWrite::Create(.., acl) = write
-                        && !acl.is_open()
-                    {
-                        if !self.server.has_acls() {
-                            return Err(credentials::invalid(&format!(
-                                "needs feature level {}: see docs/upgrades.md",
-                                FeatureLevel::RECIPES
-                            )));
-                        }
-                        *acl = self.credentials.resolve(acl)?;
-                    }
+        if let TreeCall::Write(writes) = &mut call {
+            for (_, write) in writes {
+                if let ZnodeWrite::Create(.., acl) = write
+                    && !acl.is_open()
+                {
+                    *acl = self.credentials.resolve(acl)?;
                 }
             }
         }

@@ -169,9 +169,7 @@ impl Rejection {
             ZnodeFault::TooManyChildren => own(
                 KeeperCode::ApiError,
                 "children",
-                &format!(
-                    "it has more than {RANGE_NAMES_MAX} children to list in a pipeline: raise the feature level, or list it alone"
-                ),
+                &format!("it has more than {RANGE_NAMES_MAX} children to list in a pipeline: list it alone"),
             ),
         }
     }

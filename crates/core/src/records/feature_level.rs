@@ -47,9 +47,7 @@ impl FeatureLevel {
     /// The time of day, values that are exempt from closures, and larger collections.
     pub const TIME_OF_DAY: Self = Self(7);
 
-    /// A leader trusts the term in a forwarded request. A member of an earlier release would forward a client's own claim.
-    pub const FORWARDER_TERMS: Self = Self(8);
-    /// A log entry refuses the requests that would miss hidden records. Below this level, the leader checks before and after each.
+    /// A log entry refuses the requests that would miss hidden records.
     pub const HIDDEN_RECORDS: Self = Self(8);
     /// A keep with a shorter TTL leaves a session the failover grace that it has got.
     pub const KEPT_GRACE: Self = Self(8);
@@ -62,6 +60,9 @@ impl FeatureLevel {
     /// The ended requests of one network count for its counter only once.
     pub const SHARED_COUNTERS: Self = Self(8);
 
+    /// The lowest level at which a leader serves. It raises a lower one when it takes over, so only the lock table, which replays
+    /// stored logs, has rules for the levels below.
+    pub const LOWEST_SERVED: Self = Self(8);
     /// The highest level that this release knows.
     pub const NEWEST: Self = Self(8);
 

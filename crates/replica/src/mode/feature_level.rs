@@ -1,7 +1,7 @@
-//! Checks whether the members know a feature level.
+//! Chooses the feature level at which a leader serves, and checks whether the members know a level.
 //!
-//! Every member must know a level before it takes effect. A cluster that has served requests raises its level only when asked
-//! to.
+//! Every member must know a level before it takes effect. So above [`FeatureLevel::LOWEST_SERVED`], which every member has to
+//! know, a cluster that has served requests raises its level only when asked to.
 
 use crate::members::ChangeRefused;
 use crate::replica_parts::ReplicaParts;
@@ -16,11 +16,19 @@ impl ReplicaParts {
         self.machine.view(|state| state.table.feature_level())
     }
 
-    /// The command with which the first leader of a new cluster brings it to the level of its own release, if it needs one.
-    pub(crate) fn first_raise(&self) -> Option<Command> {
-        let level = self.member.version.feature_level;
-        let is_due = self.machine.view(|state| !state.table.was_led() && state.table.feature_level() < level);
-        is_due.then_some(Command::RaiseFeatureLevel(RaiseFeatureLevel { level }))
+    /// The command that a leader's takeover entry needs before the leader may serve, if any. The first leader of a new cluster
+    /// raises the level to that of its own release.
+    pub(crate) fn raise_at_takeover(&self) -> Option<Command> {
+        let (was_led, in_force) =
+            self.machine.view(|state| (state.table.was_led(), state.table.feature_level()));
+        let level = if was_led { FeatureLevel::LOWEST_SERVED } else { self.member.version.feature_level };
+        #[cfg(kunci_inject)]
+        let level = if was_led && crate::injected::is(crate::injected::Bug::LowLevelServed) {
+            in_force
+        } else {
+            level
+        };
+        (in_force < level).then_some(Command::RaiseFeatureLevel(RaiseFeatureLevel { level }))
     }
 
     /// Asks the member whether it supports the level. Its last report isn't enough: it may have been downgraded since.

@@ -129,7 +129,7 @@ impl<'a> PriorityLoop<'a> {
         match change {
             LeadChange::TakeOver(block) => {
                 history.lead_until(Some(self.stepped_at.plus(STALL_MAX)));
-                if !begin(block, [Command::TakeOver].into_iter().chain(parts.first_raise()).collect()) {
+                if !begin(block, [Command::TakeOver].into_iter().chain(parts.raise_at_takeover()).collect()) {
                     return self.resign();
                 }
                 parts.leadership.term.begin(RaftTerm::new(block.0), applied_time());

@@ -200,7 +200,7 @@ impl Quorum {
             let (now, revision) =
                 self.parts.machine.view(|state| (state.table.now(), state.table.revision()));
             let mut commands = vec![Command::TakeOver];
-            commands.extend(self.parts.first_raise());
+            commands.extend(self.parts.raise_at_takeover());
             if revision < self.parts.leadership.token_floor {
                 commands
                     .push(Command::RaiseRevision(RaiseRevision { floor: self.parts.leadership.token_floor }));

@@ -5,7 +5,6 @@
 
 use crate::raft_types::{LogId, Vote};
 use crate::replica::Replica;
-use kunci_core::FeatureLevel;
 use kunci_types::{NodeId, RaftTerm, ReplicationMode};
 
 /// A member's word that it had voted in no later term than this one when a read had already begun.
@@ -34,11 +33,7 @@ impl Replica {
             return true;
         }
         // An entry that isn't applied here may change the voters, or be committed and seen at another node.
-        self.parts.machine.view(|state| {
-            state.table.feature_level() >= FeatureLevel::FORWARDER_TERMS
-                && state.has_applied(last)
-                && state.is_quorum(&[self.node_id(), member])
-        })
+        self.parts.machine.view(|state| state.has_applied(last) && state.is_quorum(&[self.node_id(), member]))
     }
 
     fn term_and_last_entry(&self) -> Option<(RaftTerm, LogId)> {

@@ -17,7 +17,6 @@ use kunci_compat::{
     ClusterFacts, ClusterIds, KeyAnswer, KeyWatch, Keys, ProtocolClient, ProtocolNode, ProtocolResult,
     WriterFacts,
 };
-use kunci_core::FeatureLevel;
 use kunci_core::access::AccessNeed;
 use kunci_core::key::tree::{CallResult, ChildListing, TreeAction, TreeReply, TreeRequest};
 use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView, Transaction};
@@ -67,10 +66,6 @@ impl ProtocolNode for RoutedNode {
         Arc::new(ClientKeys { node: self.clone(), source, input, is_late_allowed: AtomicBool::new(false) })
     }
 
-    fn feature_level(&self) -> FeatureLevel {
-        self.route.service().map_or(FeatureLevel::FIRST, Service::local_feature_level)
-    }
-
     fn is_best_effort(&self) -> bool {
         self.route.service().is_ok_and(|service| service.replication() == ReplicationMode::Priority)
     }
@@ -112,7 +107,7 @@ impl ZooKeeperNode for RoutedNode {
     }
 
     fn serving(&self) -> Option<ServingNode> {
-        let service = self.route.service().ok().filter(|_| self.feature_level() >= FeatureLevel::TREE)?;
+        let service = self.route.service().ok()?;
         let is_leader = match *service.lead_changes().borrow() {
             Lead::Here => true,
             Lead::At { .. } => false,

@@ -25,7 +25,7 @@ pub(super) async fn cells(context: HandlerContext, from: CallSource) -> Answer {
     get, path = "/cells/candidate", tag = "cells",
     responses(
         (status = 200, description = "It can join.", body = CandidateBody),
-        (status = 409, description = "It has locks: `unsafe_change`. Or it is a priority cluster, or below feature level 6: `not_enabled`."),
+        (status = 409, description = "It has locks: `unsafe_change`. Or it is a priority cluster: `not_enabled`."),
     )
 ))]
 pub(super) async fn candidate(context: HandlerContext, from: CallSource) -> Answer {
@@ -105,7 +105,7 @@ pub(super) async fn preview_move(context: HandlerContext, from: CallSource, requ
     request_body = RemoveCellRequest,
     responses(
         (status = 200, description = "How far the removal has come.", body = CellRemovalBody),
-        (status = 409, description = "It is the root, or a node of the lost cell answers: `unsafe_change`. A cell is below feature level 7, or for a lost cell the root is below 8: `not_enabled`. Or `unknown_node`."),
+        (status = 409, description = "It is the root, or a node of the lost cell answers: `unsafe_change`. Or `unknown_node`."),
     )
 ))]
 pub(super) async fn remove_cell(context: HandlerContext, from: CallSource, request: Request) -> Answer {

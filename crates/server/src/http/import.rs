@@ -17,7 +17,7 @@ use kunci_process::fair;
     request_body = TokenFloorRequest,
     responses(
         (status = 200, description = "All later tokens are larger.", body = TokenFloorBody),
-        (status = 409, description = "A priority cluster, or a feature level below 7: `not_enabled`."),
+        (status = 409, description = "A priority cluster: `not_enabled`."),
     )
 ))]
 pub(super) async fn token_floor(context: HandlerContext, from: CallSource, request: Request) -> Answer {
@@ -59,7 +59,7 @@ pub(super) async fn import(context: HandlerContext, from: CallSource, request: R
     request_body = ArrivalsRequest,
     responses(
         (status = 200, description = "What the nodes have seen.", body = ArrivalsBody),
-        (status = 409, description = "A priority cluster, or a feature level below 7: `not_enabled`."),
+        (status = 409, description = "A priority cluster: `not_enabled`."),
     )
 ))]
 pub(super) async fn import_arrivals(context: HandlerContext, from: CallSource, request: Request) -> Answer {

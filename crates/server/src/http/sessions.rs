@@ -24,7 +24,7 @@ use serde::de::DeserializeOwned;
     request_body = BeginSessionRequest,
     responses(
         (status = 200, description = "Begun, now or by an earlier call with this secret.", body = KeptBody),
-        (status = 409, description = "The session with this secret has ended: `lease_ended`. Or the feature level is below 3: `not_enabled`."),
+        (status = 409, description = "The session with this secret has ended: `lease_ended`."),
     )
 ))]
 pub(super) async fn begin_session(context: HandlerContext, from: CallSource, request: Request) -> Answer {

@@ -3,7 +3,7 @@
 //! The changes are first made on a copy of the state. The command names that copy's revisions, so it has the same result or none.
 
 use super::access::warnings;
-use super::read::{shown_policy, stamped};
+use super::read::stamped;
 use super::{CallKind, CallSource, Outcome, Service, policy_command, refusal};
 use kunci_api::wire::{AccessChangeBody, ApplyRequest, Code, Invalid, Problem, caller_name, role_name};
 use kunci_core::access::{AccessState, AccessVerdict};
@@ -11,7 +11,6 @@ use kunci_core::command::{AccessChange, ChangeAccess, Command, Configure};
 use kunci_core::reply::{ChangeAccessRefusal, ChangeAccessReply, Reply, SetPolicyReply};
 use kunci_core::view::View;
 use kunci_process::fair::CallerTurn;
-use kunci_replica::Refusal;
 use kunci_types::{CallerRecord, Credentials, ResourceScope};
 use std::collections::BTreeSet;
 
@@ -33,7 +32,8 @@ impl Service {
         if asked.policy.is_some() {
             self.admit_also(&mut admitted, CallKind::ChangePolicy, ResourceScope::everything()).await?;
         }
-        let settings = |view: &View<'_>| (view.access().clone(), shown_policy(view), view.policy_revision());
+        let settings =
+            |view: &View<'_>| (view.access().clone(), view.policy().clone(), view.policy_revision());
         let read = self.read(&admitted, settings).await?;
         let (before, limits, policy_revision) = &read.value;
         let refuse = |problem: Box<Problem>| self.refused_at(*problem, &read);
@@ -47,15 +47,11 @@ impl Service {
         let body = |access_revision, revision| AccessChangeBody { access_revision, warnings, revision };
         let is_read = asked.dry_run || (changes.is_empty() && policy.is_none());
         let access = ChangeAccess { replaces: Some(before.revision()), changes };
-        // Either part alone works at every feature level.
         let command = match policy {
             None => Command::ChangeAccess(access),
             Some(policy) if access.changes.is_empty() => Command::SetPolicy(policy),
             Some(policy) => Command::Configure(Configure { access, policy }.into()),
         };
-        if command.feature_level() > self.local_feature_level() {
-            return Err(self.undecided(Refusal::NotEnabled));
-        }
         if is_read {
             return Ok(stamped(&read, |revision| body(asked.replaces, revision)));
         }

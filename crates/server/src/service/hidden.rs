@@ -5,7 +5,7 @@ use super::{AdmittedCall, Refused, Service};
 use kunci_api::wire::Problem;
 use kunci_core::Snapshot;
 use kunci_core::cell::Misplaced;
-use kunci_core::key::{KeyRefusal, KeyRequest, KeySelection};
+use kunci_core::key::{KeyRefusal, KeySelection};
 use kunci_core::view::View;
 use kunci_replica::LogAnswer;
 use kunci_types::{ResourceName, Revision};
@@ -33,11 +33,6 @@ impl Service {
             Some(why) => Err(self.refused_at(not_done(self, why), &answered)),
             None => Ok(answered.map(|(_, value)| value)),
         }
-    }
-
-    /// The check that the log makes only from [`kunci_core::FeatureLevel::HIDDEN_RECORDS`], by this node's state.
-    pub(super) fn hidden_from(&self, request: &KeyRequest) -> Option<KeyRefusal> {
-        self.replica.local_view(|table| table.check_is_shown(request)).value.err()
     }
 
     /// Refuses a watch of etcd's keys that would miss changes. A node that hasn't reached `revision` yet can't tell.

@@ -5,7 +5,7 @@
 use super::{CallSource, KeyIntent, Outcome, Refused, Service, Stamped, refusal};
 use crate::audit::Denied;
 use kunci_api::wire::import::REASON_IMPORT;
-use kunci_api::wire::{Applied, Code, Problem};
+use kunci_api::wire::{Code, Problem};
 use kunci_compat::{ClusterFacts, ClusterIds, KeyAnswer};
 use kunci_core::FeatureLevel;
 use kunci_core::cell::Misplaced;
@@ -24,28 +24,14 @@ impl Service {
     pub async fn ask_keys(&self, request: KeyRequest, from: &CallSource) -> Outcome<KeyAnswer> {
         // The size is checked before the access rights, because checking those takes longer with each name.
         if let KeyRequest::Transact(asked) = &request
-            && asked.is_too_large(FeatureLevel::LASTING_KEYS)
+            && asked.is_too_large(FeatureLevel::LOWEST_SERVED)
         {
             return Err(self.counted(Refused::without_state(not_done(self, &KeyRefusal::TooLarge))));
         }
         let intent = KeyIntent::of(&request, |name| self.guess_key(name).is_some());
         let admitted = self.admit_keys(from, intent, &request).await?;
         let denied = denial_of(&request, intent, admitted.origin());
-        let mut unchecked = None;
-        if self.local_feature_level() < FeatureLevel::HIDDEN_RECORDS {
-            if let Some(why) = self.hidden_from(&request) {
-                return Err(self.refuse(not_done(self, &why)));
-            }
-            unchecked = (self.federation().is_some() && request.spans_namespaces()).then(|| request.clone());
-        }
         let answered = self.ask_unless_closed(request, &admitted).await?;
-        // A move may have been sealed since the check.
-        if let Some(request) = unchecked.filter(|_| answered.value.is_ok())
-            && let Some(why) = self.hidden_from(&request)
-        {
-            let applied = if KeyIntent::only_reads(&request) { Applied::No } else { Applied::Unknown };
-            return Err(self.refused_at(Problem { applied, ..not_done(self, &why) }, &answered));
-        }
         let (revision, position) = (answered.revision, answered.position);
         let refusal = match answered.value {
             Ok(reply) => return Ok(Stamped { body: KeyAnswer { reply, revision }, position }),
@@ -80,7 +66,7 @@ impl Service {
         };
         let level = self.replica.local_view(kunci_core::LockTable::feature_level);
         if level.revision < at_least
-            || level.value < FeatureLevel::HIDDEN_RECORDS
+            || level.value < FeatureLevel::LOWEST_SERVED
             || matches!(self.size_of(request), RequestSize::Large(_))
         {
             return None;
@@ -133,11 +119,6 @@ impl Service {
     /// The size of a request, according to this node's state.
     pub(crate) fn size_of(&self, request: &KeyRequest) -> RequestSize {
         self.replica.size_of(request)
-    }
-
-    /// The feature level of this node's state.
-    pub(crate) fn local_feature_level(&self) -> FeatureLevel {
-        self.replica.local_view(kunci_core::LockTable::feature_level).value
     }
 
     /// The revision of this node's state.

@@ -14,10 +14,9 @@ use kunci_core::access::AccessVerdict;
 use kunci_core::command::Proof;
 use kunci_core::key::{KeyRefusal, ViewOf};
 use kunci_core::view::{ListedResource, ResourceStatus, View};
-use kunci_core::{FeatureLevel, LockTable};
 use kunci_process::fair;
 use kunci_replica::{LeaseEndSender, LogAnswer, Watch};
-use kunci_types::{ClusterPolicy, LeaseId, ResourceName, ResourceScope, Revision};
+use kunci_types::{LeaseId, ResourceName, ResourceScope, Revision};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -264,9 +263,8 @@ impl Service {
     /// See [`Self::status`].
     pub async fn policy(&self, from: &CallSource) -> Outcome<PolicyAnswer> {
         let admitted = self.admit(from, CallKind::ReadPolicy, ResourceScope::everything()).await?;
-        let answered = self
-            .read(&admitted, |table| (PolicyBody::from(&shown_policy(table)), table.policy_revision()))
-            .await?;
+        let answered =
+            self.read(&admitted, |table| (PolicyBody::from(table.policy()), table.policy_revision())).await?;
         let (policy, policy_revision) = answered.value.clone();
         let policy_revision = policy_revision.get();
         Ok(stamped(&answered, |revision| PolicyAnswer { policy, policy_revision, revision }))
@@ -328,13 +326,6 @@ fn may_be_imported(table: &View<'_>, name: &ResourceName) -> bool {
 
 pub(super) fn stamped<T, B>(answered: &LogAnswer<T>, body: impl FnOnce(u64) -> B) -> Stamped<B> {
     Stamped { body: body(answered.revision.get()), position: answered.position }
-}
-
-/// The policy in force, without the limits that the feature level doesn't have yet.
-pub(super) fn shown_policy(table: &LockTable) -> ClusterPolicy {
-    let has_key_limit = table.feature_level() >= FeatureLevel::LASTING_KEYS;
-    let keys_without_end_max = table.policy().keys_without_end_max.filter(|_| has_key_limit);
-    ClusterPolicy { keys_without_end_max, ..table.policy().clone() }
 }
 
 /// Whether a row of a list is the key of an etcd or ZooKeeper client that waits for its lock.

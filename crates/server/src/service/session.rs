@@ -5,10 +5,11 @@ use super::hidden::{hidden_by_cell, unconfirmed};
 use super::read::stamped;
 use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, refusal};
 use kunci_api::wire::{
-    Code, GuardEndedBody, KeptBody, ListedSessionBody, Problem, SESSION_PAGE_MAX, SessionBody,
-    SessionEndedBody, SessionGrant, SessionLeaseBody, SessionProof, SessionRequest, SessionStatusBody,
-    SessionTokensBody, SessionsBody, secret_hash,
+    GuardEndedBody, KeptBody, ListedSessionBody, SESSION_PAGE_MAX, SessionBody, SessionEndedBody,
+    SessionGrant, SessionLeaseBody, SessionProof, SessionRequest, SessionStatusBody, SessionTokensBody,
+    SessionsBody, secret_hash,
 };
+use kunci_core::LockTable;
 use kunci_core::cell::CellSet;
 use kunci_core::command::Command;
 use kunci_core::reply::{Repeated, Reply};
@@ -16,7 +17,6 @@ use kunci_core::session::{
     BeginSession, GrantInSession, Losses, NativeSessionView, SessionClaim, SessionCommand, SessionReply,
 };
 use kunci_core::view::View;
-use kunci_core::{FeatureLevel, LockTable};
 use kunci_replica::{LeaseEndSender, LogAnswer};
 use kunci_types::{
     FencingToken, Owner, Reason, ReplicationMode, ResourceName, ResourceScope, SessionFault, SessionId,
@@ -196,34 +196,19 @@ impl Service {
         let (moved, end) = before.unwrap_or_default();
         let reason =
             if let SessionCommand::Force { reason, .. } = &command { Some(reason.clone()) } else { None };
-        match self.propose(Command::Session(command), admitted).await {
-            Ok(mut answered) => {
-                let in_other_cells = match &mut answered.value {
-                    Reply::Session(SessionReply::Kept(kept)) if self.federation().is_some() => {
-                        let left_ms =
-                            end.map_or(kept.remaining_ms, |end| end.ms_since(answered.cluster_time));
-                        Box::pin(self.keep_moved_leases(kept, Duration::from_millis(left_ms), from)).await
-                    }
-                    Reply::Session(SessionReply::Ended(_) | SessionReply::GuardEnded(_))
-                        if !moved.is_empty() =>
-                    {
-                        Box::pin(self.end_moved_leases(moved, reason, from)).await
-                    }
-                    _ => Ok(()),
-                };
-                in_other_cells.map_err(|problem| self.refuse(*problem))?;
-                self.session_answer(&answered)
+        let mut answered = self.propose(Command::Session(command), admitted).await?;
+        let in_other_cells = match &mut answered.value {
+            Reply::Session(SessionReply::Kept(kept)) if self.federation().is_some() => {
+                let left_ms = end.map_or(kept.remaining_ms, |end| end.ms_since(answered.cluster_time));
+                Box::pin(self.keep_moved_leases(kept, Duration::from_millis(left_ms), from)).await
             }
-            // Clients go on without sessions, so the error doesn't advise them to retry.
-            Err(refused) if refused.problem.code == Code::NotEnabled => {
-                let detail = format!(
-                    "sessions need feature level {}: upgrade all nodes, and run `kunci cluster raise-level`",
-                    FeatureLevel::SESSIONS
-                );
-                Err(Box::new(Refused { problem: Problem::new(Code::NotEnabled, detail), ..*refused }))
+            Reply::Session(SessionReply::Ended(_) | SessionReply::GuardEnded(_)) if !moved.is_empty() => {
+                Box::pin(self.end_moved_leases(moved, reason, from)).await
             }
-            Err(refused) => Err(refused),
-        }
+            _ => Ok(()),
+        };
+        in_other_cells.map_err(|problem| self.refuse(*problem))?;
+        self.session_answer(&answered)
     }
 
     fn session_answer(&self, answered: &LogAnswer<Reply>) -> Outcome<SessionBody> {

@@ -3,7 +3,6 @@
 use super::read::stamped;
 use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service};
 use kunci_api::wire::{Code, Problem, TokenFloorBody};
-use kunci_core::FeatureLevel;
 use kunci_core::command::{Command, RaiseRevision};
 use kunci_core::reply::{RaiseRevisionReply, Reply};
 use kunci_types::{ReplicationMode, ResourceScope, Revision};
@@ -24,17 +23,10 @@ impl Service {
     /// Admits a raise of the tokens or a step of an import, if the cluster can have them.
     pub(crate) async fn admit_to_set_tokens(&self, from: &CallSource) -> Result<AdmittedCall, Box<Refused>> {
         let admitted = self.admit(from, CallKind::SetTokens, ResourceScope::everything()).await?;
-        let detail = match self.local_feature_level() {
-            _ if self.replica.replication() == ReplicationMode::Priority => {
-                "a priority cluster could lose a token floor or an import in a failover: use a quorum cluster"
-                    .to_owned()
-            }
-            level if level < FeatureLevel::IMPORTS => format!(
-                "the cluster is at feature level {level}: expected {}; upgrade all nodes, and run `kunci cluster raise-level`",
-                FeatureLevel::IMPORTS
-            ),
-            _ => return Ok(admitted),
-        };
-        Err(self.refuse(Problem::new(Code::NotEnabled, detail)))
+        if self.replica.replication() == ReplicationMode::Priority {
+            let detail = "a priority cluster could lose a token floor or an import in a failover: use a quorum cluster";
+            return Err(self.refuse(Problem::new(Code::NotEnabled, detail)));
+        }
+        Ok(admitted)
     }
 }

@@ -48,10 +48,6 @@ async fn the_lists_of_one_cell_fail_while_it_has_sealed_some_of_their_names() {
 #[virtual_time::test]
 async fn a_name_that_an_unfinished_import_may_bring_is_not_shown_as_free() {
     let node = Node::start().await;
-    super::until("the cluster has its feature level", async || {
-        node.get("/cells/candidate").await.status == 200
-    })
-    .await;
     let names = ImportNames {
         source: ImportSource::Redis,
         scopes: vec![ResourceScope::Prefix("old/".into())],

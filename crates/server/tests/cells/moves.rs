@@ -3,8 +3,12 @@
 pub(super) use kunci_harness::native_node::field;
 
 use super::{Node, assign, column, join, ok, sent, two_cells, until};
+use kunci_core::cell::{CellCommand, Shard};
+use kunci_core::command::Command;
 use kunci_harness::virtual_time;
+use kunci_types::SlotRange;
 use serde_json::{Value, json};
+use std::time::Duration;
 
 pub(super) const SECRET: &str = "mC1uJ0x9Rk2fVq7sYp3LeA";
 
@@ -36,6 +40,25 @@ async fn a_holder_renews_transfers_and_releases_at_the_cell_of_its_grant() {
 
     us.stop().await;
     until("it is redirected", async || line(&root, &release).await.contains(" cell=us ")).await;
+}
+
+/// The stored data of a cell may have such a move.
+#[virtual_time::test]
+async fn a_drain_waits_for_its_holder_and_then_ends() {
+    let (root, eu) = two_cells().await;
+    let grant = line(&root, "A n/1 600 try").await;
+    let shard = Shard { namespace: "n".to_owned(), slots: SlotRange::ALL };
+    let to = root.replica.federation().unwrap().named("eu").unwrap();
+    let drain = CellCommand::Drain { shard, to, only_if_free: false };
+    root.replica.propose(Command::Cell(drain.into())).await.unwrap();
+    assert_eq!(column(&ok(root.get("/cells").await), "moves", "phase"), json!(["draining"]));
+
+    line(&root, &format!("R n/1 {}", field(&grant, "lease"))).await;
+    let retry_window_ms = root.replica.local_view(|table| table.policy().retry_window_ms).value;
+    kunci_process::sleep(Duration::from_millis(retry_window_ms)).await;
+
+    until("the move has ended", async || root.replica.federation().unwrap().moves.is_empty()).await;
+    assert_eq!(ok(eu.acquire("n%2F1", "b").await).headers["kunci-cell"], "eu");
 }
 
 #[virtual_time::test]
@@ -113,7 +136,7 @@ async fn a_list_shows_a_moving_lock_exactly_once() {
                 list.text
             );
             // Virtual time passes only while no task can run.
-            kunci_process::sleep(std::time::Duration::from_millis(1)).await;
+            kunci_process::sleep(Duration::from_millis(1)).await;
         }
     };
 

@@ -1,9 +1,9 @@
 //! Commands that reach only a part of a federation fail, and so do reads of records that are hidden.
 
 use super::outdated::redis;
-use super::{DevCells, WITH_KEYS, exits, lone_node, restored_node, token};
-use kunci_harness::cluster::{cluster, signal, until};
-use kunci_harness::processes::{kunci, run};
+use super::{DevCells, WITH_KEYS, exits, restored_node, token};
+use kunci_harness::cluster::{signal, until};
+use kunci_harness::processes::run;
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -169,23 +169,4 @@ fn a_restored_cell_lists_nothing_until_it_is_confirmed() {
         let said = exits(69, &mut cells.at(0, &format!("{list} --endpoints {}", node.http()))).stderr;
         assert!(said.contains("restored from a backup"), "{list}: {said}");
     }
-}
-
-#[test]
-fn ranges_fail_after_a_seal_also_at_feature_level_7() {
-    let directory = kunci_harness::tempdir();
-    let done = |at: Option<&str>, words: &str| exits(0, kunci(at, words).current_dir(&directory));
-    let backup = concat!(env!("CARGO_MANIFEST_DIR"), "/../../upgrade/0.2.0/backup");
-    exits(0, kunci(None, "backup restore --data old --close-for 0s").arg(backup).current_dir(&directory));
-    let root = restored_node(directory.path(), "old", &WITH_KEYS);
-    let target = lone_node(directory.path(), "new", &[]);
-    let (address, at_root) = (root.http(), root.http().to_string());
-    done(Some(&target.http().to_string()), "cluster form --open");
-    done(Some(&at_root), &format!("cells join eu {}", target.http()));
-    assert!(etcd(address, "kv/put", &json!({"key": "am9icy9h", "value": "dg=="})).contains(" 200 "));
-
-    seal_jobs(address, || drop(done(Some(&at_root), "cells move jobs eu --no-wait")), || drop(target));
-
-    assert_ranges_fail(address);
-    assert_eq!(cluster(address).unwrap()["featureLevel"], 7);
 }

@@ -114,7 +114,7 @@ fn a_lease_that_moves_to_a_younger_cell_keeps_its_age_and_its_closing_time() {
 }
 
 #[test]
-fn an_outdated_backup_of_feature_level_7_replaces_its_cell_only_after_its_level_is_raised() {
+fn a_root_that_began_at_feature_level_7_closes_the_names_that_its_backup_lacks() {
     let directory = kunci_harness::tempdir();
     let at = |node: &Node, words: &str| {
         let mut command = kunci(Some(&node.http().to_string()), words);
@@ -138,13 +138,6 @@ fn an_outdated_backup_of_feature_level_7_replaces_its_cell_only_after_its_level_
     drop(root);
     let new = restored(&directory.path().join("backup"), "new");
     let replace = format!("cells join root {} --replace", new.http());
-
-    let refused = exits(1, &mut at(&eu, &replace)).stderr;
-    assert!(
-        refused.contains("move of moved to root") && refused.contains("kunci cluster raise-level"),
-        "{refused}"
-    );
-    exits(0, &mut at(&new, "cluster raise-level --yes"));
 
     let joined = until("the lost cell is silent", || {
         Some(run(&mut at(&eu, &replace))).filter(|ran| ran.code != Some(1))

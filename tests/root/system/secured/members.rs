@@ -2,7 +2,8 @@
 
 use super::advice::{messages, runbook};
 use super::site::{HOSTS, Site, days_later, recipe, server};
-use crate::helpers::{has, until_seen};
+use crate::helpers::has;
+use kunci_core::FeatureLevel;
 use kunci_harness::root;
 
 const AS_NEW: &str = "--expect-data=false --wait-for-cluster";
@@ -159,12 +160,8 @@ fn the_feature_level_of_an_old_backup_is_raised() {
         site.done(&format!("kunci access {change} --access-token-file node.token"));
     }
 
-    site.follow(&site.finding("level 2 is in force"), "kunci cluster raise-level --yes");
+    site.done("kunci guard -- kunci exec new/1 -- true");
+    site.follow(&messages("server/src/service/cluster/warnings.rs"), "kunci cluster raise-level --yes");
 
-    site.until_cured("is in force");
-    until_seen(
-        "sessions work",
-        || site.run_on("", "kunci guard -- kunci exec new/1 -- true"),
-        |(is_done, _)| *is_done,
-    );
+    assert_eq!(site.json("kunci cluster status")["featureLevel"], FeatureLevel::NEWEST.get());
 }

@@ -20,6 +20,8 @@ const SESSIONS_TWO_OF: u64 = 5;
 
 /// The nodes of one of this many runs are upgraded to the next release.
 const UPGRADES_ONE_OF: u64 = 3;
+/// The cluster of one of this many runs is formed at a feature level at which this release doesn't serve.
+const OLD_DATA_ONE_OF: u64 = 7;
 /// One of this many runs has a priority cluster.
 const PRIORITY_ONE_OF: u64 = 8;
 /// One of this many runs is long, unless it has keys or requires access. It shares no divisor with the numbers above.
@@ -73,6 +75,8 @@ pub struct Plan {
     pub sessions: Option<SessionTrial>,
     /// Whether the nodes are upgraded to the next release while the faults occur.
     pub upgrades: bool,
+    /// Whether a release of a lower feature level forms the cluster, and all nodes then start with this release.
+    pub has_old_data: bool,
     /// The percentage of the HTTP clients' jobs on resources that are used with all kinds of locks, not only exclusive ones.
     pub mixed_percent: u64,
     /// The bug that is injected in it; empty for none.
@@ -96,8 +100,8 @@ pub struct CellsPlan {
     pub moves_keys: bool,
     /// Whether the last cell is emptied and removed.
     pub shrinks: bool,
-    /// The letters of the clusters that run a release without live moves. Moves from and to them drain.
-    pub draining: &'static [char],
+    /// The numbers of the cells to which names move by a drain, as they do in a move that was begun at feature level 6.
+    pub draining: &'static [usize],
 }
 
 /// The way in which a federation goes on after the loss of a cell.
@@ -192,7 +196,7 @@ impl Plan {
         let nodes = [(); 3].map(|()| *random.pick(&[1, 3, 3, 5]).unwrap_or(&3));
         // This release can't restore a backup of the next one.
         let upgrades = seed % 4 == 3;
-        let draining: &[char] = if seed % 8 == 4 { &['p'] } else { &[] };
+        let draining: &[usize] = if seed % 8 == 4 { &[2] } else { &[] };
         let recovery = match seed % 16 {
             1 | 5 | 9 => CellRecovery::GiveUp,
             13 => CellRecovery::EmptyCluster,
@@ -219,6 +223,7 @@ impl Plan {
             // Cells take no import.
             imports: false,
             upgrades,
+            has_old_data: false,
             cells: Some(CellsPlan {
                 nodes,
                 losses: if upgrades { 0 } else { 1 + u32::from(random.below(2) == 0) },
@@ -332,6 +337,7 @@ impl Plan {
                 _ => None,
             },
             upgrades: seed.is_multiple_of(UPGRADES_ONE_OF),
+            has_old_data: seed % OLD_DATA_ONE_OF == 1,
             mixed_percent: random.between(30, 70),
             bug: "",
             priority: None,

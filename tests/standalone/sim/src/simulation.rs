@@ -112,7 +112,11 @@ impl Simulation {
     async fn run(&self) {
         let plan = self.plan();
         self.tell(|| format!("a run with {} members: {plan:?}", plan.nodes));
-        if timeout(FORMED_WITHIN, self.form(plan.nodes)).await.is_err() {
+        let forming = async {
+            self.form(plan.nodes).await;
+            upgrade::skip_releases(self).await;
+        };
+        if timeout(FORMED_WITHIN, forming).await.is_err() {
             self.broken("l4_serves", || format!("no cluster within {FORMED_WITHIN:?}"));
             return;
         }

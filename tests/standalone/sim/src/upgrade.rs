@@ -9,7 +9,7 @@ use crate::node::Machine;
 use crate::plan::Plan;
 use crate::randomness::Seeded;
 use crate::simulation::Simulation;
-use kunci_core::FeatureLevel;
+use kunci_core::{FeatureLevel, LockTable};
 use kunci_replica::NodeVersion;
 use kunci_server::node::Founding;
 use kunci_types::Origin;
@@ -18,6 +18,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 const NEXT_LEVEL: FeatureLevel = FeatureLevel::NEWEST.next();
+const OLD_LEVEL: FeatureLevel = FeatureLevel::new(FeatureLevel::LOWEST_SERVED.get() - 1);
 /// From one step of the operator to the next.
 const STEP: Duration = Duration::from_millis(500);
 /// How long a cluster without faults may take until all nodes are at the next level.
@@ -27,13 +28,40 @@ const RAISED_WITHIN: Duration = Duration::from_secs(30);
 pub(crate) fn version_at_start(plan: &Plan, machine: &Machine) -> NodeVersion {
     let mut random = Seeded::of(plan.seed, &format!("release {} of {}", machine.starts, machine.name));
     let goes_back = machine.may_go_back && (machine.starts == 0 || random.below(2) == 0);
-    if plan.cells.is_some_and(|cells| machine.name.starts_with(cells.draining)) {
-        return NodeVersion { number: "earlier".to_owned(), feature_level: FeatureLevel::CELLS };
+    if plan.has_old_data && machine.may_go_back && machine.starts == 0 {
+        return NodeVersion { number: "earlier".to_owned(), feature_level: OLD_LEVEL };
     }
     if !plan.upgrades || goes_back {
         return NodeVersion::default();
     }
     NodeVersion { number: "next".to_owned(), feature_level: NEXT_LEVEL }
+}
+
+/// Stops the nodes that have formed a cluster with old data, starts them with this release, and checks their first leader.
+pub(crate) async fn skip_releases(sim: &Simulation) {
+    if !sim.plan().has_old_data {
+        return;
+    }
+    while sim.leader().is_none() {
+        sleep(STEP).await;
+    }
+    for name in sim.names() {
+        sim.stop(&name).await;
+    }
+    sleep(STEP).await;
+    for name in sim.names() {
+        sim.start(&name, Founding::WhenAsked);
+    }
+    let (name, _, replica) = loop {
+        match sim.leader() {
+            Some(leader) => break leader,
+            None => sleep(STEP / 50).await,
+        }
+    };
+    let level = replica.local_view(LockTable::feature_level).value;
+    if level < FeatureLevel::LOWEST_SERVED {
+        sim.broken("level_served", || format!("{name} serves at feature level {level}"));
+    }
 }
 
 /// Upgrades every node, and ends soon after the faults.

@@ -166,10 +166,9 @@ pub(super) struct JoinCellArgs {
     /// and all its names stay closed until `kunci open` opens them.
     #[arg(long, requires = "replace")]
     pub(super) without_backup: bool,
-    /// With --replace: continue although the backup is outdated. There are three cases. (1) The lost cluster was itself
+    /// With --replace: continue although the backup is outdated. There are two cases. (1) The lost cluster was itself
     /// restored from a later backup, so counters may repeat numbers. (2) The cells require authentication and the
-    /// root's backup doesn't, so all cells will serve every client. (3) Below feature level 8, names have moved into
-    /// the cell since the backup, so their locks may get a second holder.
+    /// root's backup doesn't, so all cells will serve every client.
     #[arg(long, requires = "replace", conflicts_with = "without_backup")]
     pub(super) accept_outdated_backup: bool,
     /// The file with an access token for the new cluster, if your token for the federation isn't valid there.

@@ -6,7 +6,7 @@ use super::{outdated, show};
 use crate::cluster::federation;
 use crate::exit::{CHECK, Exit, Failure};
 use crate::output::Output;
-use kunci_api::wire::{AddCellRequest, CellsBody, ClusterBody, Code, PlacementBody};
+use kunci_api::wire::{AddCellRequest, CellsBody, ClusterBody, Code};
 use kunci_client::Error;
 use kunci_client::unstable::is_tls_refusal;
 use kunci_client::unstable::wire::Calls;
@@ -33,13 +33,15 @@ pub(crate) struct JoiningCell<'a> {
 pub(super) async fn run(args: &JoinCellArgs, output: &Output) -> Result<(), Failure> {
     let federation = args.ask.calls(args.retry.retry_timeout)?;
     let calls = &calls_of_new_cluster(args).await?;
+    if args.replace {
+        check_level(args, calls).await?;
+    }
     let cell =
         JoiningCell { name: &args.name, calls, root_name: args.root_name.clone(), replace: args.replace };
     let is_restored = args.replace && !args.without_backup;
     let setbacks =
         if is_restored { outdated::setbacks(&args.name, &federation, calls).await? } else { Vec::new() };
-    if args.replace && !args.accept_outdated_backup {
-        check_can_close(args, &federation, calls).await?;
+    if !args.accept_outdated_backup {
         outdated::refuse(&setbacks)?;
     }
     for setback in &setbacks {
@@ -71,44 +73,14 @@ pub(super) async fn run(args: &JoinCellArgs, output: &Output) -> Result<(), Fail
     }
 }
 
-/// Refuses a cluster that would serve names of which it lacks the history, because its feature level is too low to close them.
-async fn check_can_close(args: &JoinCellArgs, federation: &Calls, calls: &Calls) -> Result<(), Failure> {
+/// Refuses a cluster whose leader serves at a lower level than this release would. It couldn't close names whose history it lacks.
+async fn check_level(args: &JoinCellArgs, calls: &Calls) -> Result<(), Failure> {
     let status: ClusterBody = calls.get("/cluster", &[]).await.map_err(of_new_cluster)?;
-    let Some(level) =
-        status.feature_level.map(FeatureLevel::new).filter(|level| *level < FeatureLevel::RECOVERY)
-    else {
-        return Ok(());
-    };
-    let fix = format!(
-        "at feature level {level} the cluster can't keep such names closed: upgrade it, and run `kunci cluster raise-level --endpoints {}`",
-        args.address
-    );
-    if args.without_backup {
-        return Err(Failure::new(
-            Exit::Refused,
-            format!("the names of {} lack their history, and {fix}", args.name),
-        ));
-    }
-    // The first two calls of a join say what is wrong with a cluster that isn't this cell's backup.
-    let known = match calls.in_cell(&args.name).cells().await {
-        Err(error) if matches!(error.code(), Some(Code::UnknownNode | Code::NotFound)) => return Ok(()),
-        Ok(known) if known.federation.is_none() => return Ok(()),
-        known => known.map_err(of_new_cluster)?.placements,
-    };
-    let is_known = |one: &PlacementBody| {
-        known.iter().any(|own| (&own.namespace, own.epoch) == (&one.namespace, one.epoch))
-    };
-    let placements = federation::read(federation).await?.placements;
-    let missing = placements.iter().filter(|one| one.cell == args.name && one.epoch > 0 && !is_known(one));
-    let missing: Vec<_> = missing.map(|one| show::unit(&one.namespace, &one.slots)).collect();
-    if missing.is_empty() {
-        return Ok(());
-    }
+    let expected = FeatureLevel::LOWEST_SERVED.get();
+    let Some(level) = status.feature_level.filter(|level| *level < expected) else { return Ok(()) };
+    let address = &args.address;
     let text = format!(
-        "the backup is older than the move of {} to {}, and {fix}; with --accept-outdated-backup their locks may get a second holder, \
-         and their counters begin again",
-        missing.join(", "),
-        args.name
+        "the cluster at {address} has feature level {level}, expected at least {expected}: run `kunci cluster raise-level --endpoints {address}`"
     );
     Err(Failure::new(Exit::Refused, text))
 }
@@ -200,11 +172,5 @@ fn of_new_cluster(error: Error) -> Failure {
 /// Says which of the two clusters has failed.
 fn of(cluster: &str, error: Error) -> Failure {
     let failure = Failure::from(error);
-    if failure.code == Some(Code::NotFound) {
-        let text = format!(
-            "{cluster} runs a release without cells: upgrade it, and run `kunci cluster raise-level`"
-        );
-        return Failure { exit: Exit::Refused, text, ..failure };
-    }
     Failure { text: format!("{cluster}: {}", failure.text), ..failure }
 }

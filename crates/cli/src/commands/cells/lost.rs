@@ -127,9 +127,7 @@ fn awaited(name: &str, all: &CellsBody) -> String {
         .iter()
         .filter(|cell| !federation::is_serving(cell))
         .map(|cell| format!("{}; start or restore it, or give it up too", federation::state(cell)));
-    let sealed = all.moves.iter().filter(|one| one.to == name).map(|one| {
-        format!("{}; cell {} needs feature level 8 to take that back", show::progress(one), one.from)
-    });
+    let sealed = all.moves.iter().filter(|one| one.to == name).map(show::progress);
     let reason = silent.chain(sealed).next();
     reason.unwrap_or_else(|| "check that all other cells reach each other, and repeat the command".to_owned())
 }

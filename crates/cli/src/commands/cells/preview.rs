@@ -3,8 +3,7 @@
 use super::placement::{NamespaceView, SlotTarget};
 use super::show;
 use crate::exit::Failure;
-use crate::text::duration::human;
-use kunci_api::wire::{Code, MovePreviewBody, MoveRequest};
+use kunci_api::wire::{MovePreviewBody, MoveRequest};
 use kunci_client::unstable::wire::Calls;
 
 pub(super) async fn lines(
@@ -13,7 +12,7 @@ pub(super) async fn lines(
     view: &NamespaceView,
     targets: &[SlotTarget],
 ) -> Result<Vec<String>, Failure> {
-    let (mut lines, mut drains, mut has_keys) = (Vec::new(), false, false);
+    let (mut lines, mut has_keys) = (Vec::new(), false);
     for (slots, to) in targets {
         let request = MoveRequest {
             namespace: namespace.to_owned(),
@@ -21,20 +20,11 @@ pub(super) async fn lines(
             to: to.clone(),
             only_if_free: false,
         };
-        let previews = match calls.preview_move(&request).await {
-            // An earlier release has no previews, and drains.
-            Err(error) if error.code() == Some(Code::NotFound) => vec![MovePreviewBody::default()],
-            previews => previews?.moves,
-        };
-        drains |= previews.iter().any(|one| !one.live);
-        for one in previews.iter().filter(|one| one.live) {
+        for one in &calls.preview_move(&request).await?.moves {
             has_keys |= one.keys > 0 || one.has_znodes;
             lines.push(contents(&show::unit(namespace, &slots.to_string()), to, one));
             lines.extend((one.held > 0).then(|| obstacles(one)));
         }
-    }
-    if drains {
-        lines.push(drain(calls).await);
     }
     if !lines.is_empty() {
         let then = match view.home_after(targets) {
@@ -77,14 +67,4 @@ fn obstacles(preview: &MovePreviewBody) -> String {
         preview.held
     );
     show::with_holders(text, &preview.holders)
-}
-
-async fn drain(calls: &Calls) -> String {
-    // A caller that can't read the policy may still move.
-    let window =
-        calls.cluster().policy().await.map(|answer| format!(" of {}", human(answer.policy.retry_window_ms)));
-    format!(
-        "a cell is below feature level 7, so locks can't move: names in use get no grants for their longest hold and then the retry window{}",
-        window.unwrap_or_default()
-    )
 }

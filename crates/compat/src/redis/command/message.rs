@@ -17,13 +17,8 @@ pub(super) fn publish(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResul
     let name = channel_name(&words[0])?;
     let message = match draft.footprint.written.get(&name) {
         None | Some(None) => value(ValueForm::Message, &words[1])?,
-        Some(Some((earlier, _))) if draft.context.has_tags => {
+        Some(Some((earlier, _))) => {
             RedisType::List.of_parts(&[messages_of(earlier), vec![words[1].clone()]].concat())?
-        }
-        Some(Some(_)) => {
-            return Err(CommandFault::refused(
-                "one step publishes twice on a channel: run `kunci cluster raise-level`",
-            ));
         }
     };
     draft.put(&name, message, KeyLife::For(Ttl::from_ms(MESSAGE_LIFE_MS)))?;

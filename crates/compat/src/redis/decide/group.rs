@@ -28,10 +28,9 @@ use std::time::Duration;
 pub(super) struct GroupRules {
     /// Whether a job may use a name that an earlier one writes.
     pub(super) may_overlap: bool,
-    /// Whether the transaction may be a large one.
-    pub(super) may_be_large: bool,
-    /// Whether each job's time of day is later than that of those before it.
-    pub(super) has_own_times: bool,
+    /// Whether the jobs wait for one name. Then the transaction may be a large one, and each job's time of day is later than that
+    /// of those before it.
+    pub(super) is_hot: bool,
 }
 
 pub(super) struct Group {
@@ -109,7 +108,7 @@ impl Group {
         let all = &self.footprint;
         let looked = all.looked.len() + newly_looked;
         let (writes, bytes) = (all.write_count() + job.write_count(), all.value_bytes() + job.value_bytes());
-        if rules.may_be_large {
+        if rules.is_hot {
             looked + writes <= TRANSACTION_SIZE_MAX && bytes <= TRANSACTION_BYTES_MAX / 2
         } else {
             2 * looked + writes <= SMALL_TRANSACTION_SIZE_MAX && bytes <= UNSENT_BYTES_MAX
@@ -123,7 +122,7 @@ impl Group {
         }
         // `TIME` must be later than it was for a script whose writes it sees.
         let repeats_time =
-            !rules.has_own_times && job.clock_use == ClockUse::Reads && all.clock_use == ClockUse::Reads;
+            !rules.is_hot && job.clock_use == ClockUse::Reads && all.clock_use == ClockUse::Reads;
         // Only the leader knows when a key ends whose put has no TTL.
         let lacks_ttl = |(name, after): (_, &Option<_>)| {
             job.looked.contains_key(name) && !matches!(after, None | Some((_, KeyLife::For(_))))

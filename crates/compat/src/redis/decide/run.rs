@@ -45,11 +45,7 @@ impl KeyUser {
         mut context: RunContext<'_>,
     ) -> ScriptBudget {
         let (began, is_hot) = (now(), jobs.hot.is_some());
-        let rules = GroupRules {
-            may_overlap: jobs.may_overlap && context.has_tags,
-            may_be_large: is_hot && context.has_tags,
-            has_own_times: is_hot && self.server.has_time_of_day(),
-        };
+        let rules = GroupRules { may_overlap: jobs.may_overlap, is_hot };
         let waiting = jobs.waiting.iter().map(|waiting| (&waiting.user, &waiting.jobs[..]));
         for (connection, (user, pipeline)) in [(self, jobs.own)].into_iter().chain(waiting).enumerate() {
             context.database = user.database;
@@ -61,7 +57,7 @@ impl KeyUser {
                 }
                 // Each job makes its own random choices.
                 context.arrived += Duration::from_micros(1);
-                if rules.has_own_times && group.footprint.clock_use == ClockUse::Reads {
+                if is_hot && group.footprint.clock_use == ClockUse::Reads {
                     context.time_of_day += Duration::from_micros(1);
                     group.time_ahead = Some(context.time_of_day);
                 }
@@ -125,10 +121,8 @@ impl KeyUser {
         if let Err(fault) = check_readers(&footprint) {
             return (fault.into(), footprint.without_writes());
         }
-        if self.server.has_time_of_day() {
-            tag_wake_ups(&mut footprint);
-            tag_extension(&mut footprint);
-        }
+        tag_wake_ups(&mut footprint);
+        tag_extension(&mut footprint);
         (answer, footprint)
     }
 }

@@ -7,7 +7,6 @@ use crate::{
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _};
 use kunci_api::wire::{Code, Problem};
-use kunci_core::FeatureLevel;
 use kunci_core::key::{
     Compared, KeyEvent, KeyLife, KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView,
     OperationResult, Put, TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome, ViewOf,
@@ -159,10 +158,6 @@ impl ProtocolNode for FakeNode {
     fn keys_for(&self, _: &ProtocolClient, access_token: Option<&str>) -> Arc<dyn Keys> {
         let credentials = Credentials { must_prove: access_token.is_some(), ..Credentials::default() };
         Arc::new(Self { token: access_token.map(str::to_owned), credentials, ..self.clone() })
-    }
-
-    fn feature_level(&self) -> FeatureLevel {
-        FeatureLevel::NEWEST
     }
 
     fn leaderless(&self) -> BoxFuture<'_, ()> {

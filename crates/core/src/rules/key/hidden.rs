@@ -39,7 +39,7 @@ impl LockTable {
     ///
     /// # Errors
     /// When an import or a move is unfinished, this cell isn't confirmed, or a prefix belongs to another cell.
-    pub fn check_is_shown(&self, request: &KeyRequest) -> Result<(), KeyRefusal> {
+    pub(crate) fn check_is_shown(&self, request: &KeyRequest) -> Result<(), KeyRefusal> {
         if self.may_miss_imported(request) {
             return Err(KeyRefusal::Importing);
         }
@@ -68,7 +68,7 @@ impl LockTable {
     /// Checks that this cell shows all keys of a selection that it has, or is about to get.
     ///
     /// # Errors
-    /// As [`Self::check_is_shown`], except for imports.
+    /// When a move is unfinished, this cell isn't confirmed, or a prefix belongs to another cell.
     pub fn check_shows_selection(&self, keys: &KeySelection) -> Result<(), KeyRefusal> {
         self.check_cell_of_selection(keys)?;
         self.federation()

@@ -9,7 +9,7 @@ use kunci_process::stall::{RequestDelay, StallClock};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// `Kunci-Clock`, on a link only: the raw clock of the responding node, in ms. Releases up to 0.2.0 don't send it.
+/// `Kunci-Clock`, on a link only: the raw clock of the responding node, in ms.
 const CLOCK: HeaderName = HeaderName::from_static("kunci-clock");
 /// `Kunci-Delayed-Since`, on a link only: the reading of the receiver's clock from which the delay of a write counts.
 const DELAYED_SINCE: HeaderName = HeaderName::from_static("kunci-delayed-since");
@@ -25,8 +25,8 @@ pub(super) struct ReceiverClock(Mutex<Option<ClockLead>>);
 
 #[derive(Clone, Copy)]
 struct ClockLead {
-    /// By how much it is at least ahead of the own clock; `None` if the receiver doesn't show it.
-    lead_ms: Option<i64>,
+    /// By how much it is at least ahead of the own clock.
+    lead_ms: i64,
     read_at_ms: i64,
 }
 
@@ -39,7 +39,8 @@ impl ReceiverClock {
     /// Takes the reading out of a response. That of a call which was sent long ago counts only if it improves the known one.
     pub(super) fn read(&self, response: &mut HeaderMap, sent_at_ms: i64) {
         let read_at_ms = now_ms();
-        let lead_ms = take_ms(response, &CLOCK).map(|shown| shown.saturating_sub(read_at_ms));
+        let Some(shown_ms) = take_ms(response, &CLOCK) else { return };
+        let lead_ms = shown_ms.saturating_sub(read_at_ms);
         let mut known = self.lead();
         if read_at_ms - sent_at_ms <= QUICK_CALL_MS || known.is_some_and(|known| lead_ms > known.lead_ms) {
             *known = Some(ClockLead { lead_ms, read_at_ms });
@@ -50,7 +51,7 @@ impl ReceiverClock {
     pub(super) fn pass_on(&self, delay: Option<&RequestDelay>, call: &mut HeaderMap) {
         call.remove(DELAYED_SINCE);
         if let Some(delay) = delay
-            && let Some(ClockLead { lead_ms: Some(lead_ms), .. }) = *self.lead()
+            && let Some(ClockLead { lead_ms, .. }) = *self.lead()
         {
             let there_ms = now_ms().saturating_add(lead_ms);
             call.insert(DELAYED_SINCE, there_ms.saturating_sub(ms_of(delay.so_far())).into());
@@ -134,13 +135,11 @@ mod tests {
     }
 
     #[test]
-    fn a_receiver_of_an_earlier_release_gets_no_delay_not_even_a_clients() {
-        let clock = ReceiverClock::default();
-        clock.read(&mut HeaderMap::new(), i64::MAX);
+    fn a_delay_that_a_client_claims_is_not_passed_on() {
         let mut headers = HeaderMap::from_iter([(DELAYED_SINCE, 5.into())]);
 
-        clock.pass_on(Some(&StallClock::default().delay_after(|| ms(300))), &mut headers);
+        ReceiverClock::default().pass_on(None, &mut headers);
 
-        assert!(clock.is_known() && headers.is_empty());
+        assert!(headers.is_empty());
     }
 }

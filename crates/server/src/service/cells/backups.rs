@@ -1,8 +1,8 @@
 //! Records a cell's backups, and says when the last one is outdated.
 
 use crate::service::Service;
+use kunci_core::LockTable;
 use kunci_core::cell::{CellCommand, Federation, SavedBackup};
-use kunci_core::{FeatureLevel, LockTable};
 use kunci_process::timeout;
 use kunci_types::{Quoted, Revision};
 use std::time::Duration;
@@ -15,7 +15,7 @@ const NAMED_MAX: usize = 5;
 impl Service {
     /// Records that a backup of this revision was sent whole. `view` is the federation as it was then.
     pub(in crate::service) async fn note_backup(&self, revision: Revision, view: Option<&Federation>) {
-        if let Some(view) = view.filter(|_| self.local_feature_level() >= FeatureLevel::RECOVERY) {
+        if let Some(view) = view {
             let note = CellCommand::NoteBackup(SavedBackup { revision, cells: view.all() });
             if !matches!(timeout(NOTED_WITHIN, self.commit_step(note)).await, Ok(Ok(()))) {
                 tracing::warn!("a backup was sent, but the cell couldn't record that");

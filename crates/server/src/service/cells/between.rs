@@ -4,11 +4,10 @@ use crate::service::{CallSource, Service, refusal};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use kunci_api::wire::{Code, Problem};
+use kunci_core::DecodeError;
 use kunci_core::cell::{
     CellCommand, CellNumber, ForceNotice, MigrationCommand, OutcomePage, RootSettings, ShardPart,
 };
-use kunci_core::{DecodeError, FeatureLevel};
-use kunci_replica::Refusal;
 use std::sync::{Arc, Weak};
 
 /// What a cell can ask. Each may be asked twice.
@@ -86,28 +85,18 @@ impl Service {
         self.cell_caller()?.ask(cell, question, body).await
     }
 
-    /// As [`Self::ask_cell`]; `None` if this cell or that one is below the feature level of live moves.
-    pub(super) async fn ask_if_upgraded(
+    /// As [`Self::ask_cell`], with an error that names the cell to an operator.
+    pub(super) async fn ask_for_operator(
         &self,
         cell: CellNumber,
         question: CellQuestion,
         body: Vec<u8>,
-    ) -> Result<Option<Bytes>, Box<Problem>> {
-        if self.local_feature_level() < FeatureLevel::LIVE_MOVES {
-            return Ok(None);
-        }
-        match self.ask_cell(cell, question, body).await {
-            Ok(answer) => Ok(Some(answer)),
-            Err(problem) if matches!(problem.code, Code::NotEnabled | Code::NotFound) => Ok(None),
-            Err(problem) => {
-                let name = self.federation().map(|view| view.name_of(cell).to_owned()).unwrap_or_default();
-                Err(Problem::new(
-                    Code::PeerUnreachable,
-                    format!("cell {name} doesn't answer: {}", problem.detail),
-                )
-                .into())
-            }
-        }
+    ) -> Result<Bytes, Box<Problem>> {
+        self.ask_cell(cell, question, body).await.map_err(|problem| {
+            let name = self.federation().map(|view| view.name_of(cell).to_owned()).unwrap_or_default();
+            Problem::new(Code::PeerUnreachable, format!("cell {name} doesn't answer: {}", problem.detail))
+                .into()
+        })
     }
 
     /// Answers another cell.
@@ -124,9 +113,6 @@ impl Service {
             CellQuestion::Settings => {
                 let settings = self.replica.read(RootSettings::of).await.map_err(refusal::undecided)?.value;
                 settings.map(|settings| settings.encode()).unwrap_or_default()
-            }
-            _ if self.local_feature_level() < FeatureLevel::LIVE_MOVES => {
-                return Err(refusal::undecided(Refusal::NotEnabled).into());
             }
             CellQuestion::Room => {
                 let room = self

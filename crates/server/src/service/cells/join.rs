@@ -6,15 +6,15 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures::future::join_all;
 use kunci_api::wire::{AddCellRequest, CandidateBody, CellsBody, Code, Invalid, InvitationBody, Problem};
+use kunci_core::DecodeError;
 use kunci_core::cell::{
     Candidate, CellCommand, CellNumber, CellRecord, CellRefusal, CellReport, CellStanding, Federation,
     FederationId, Placements,
 };
-use kunci_core::{DecodeError, FeatureLevel};
 use kunci_types::{Quoted, ReplicationMode, ResourceScope, Revision};
 use std::sync::Arc;
 
-/// An invitation for an empty cluster that replaces a cell begins with this. No earlier release can read it.
+/// An invitation for an empty cluster that replaces a cell begins with this.
 const IN_PLACE: &str = "in-place.";
 const NAME_BYTES_MAX: usize = 32;
 /// More than a cluster has.
@@ -112,18 +112,8 @@ impl Service {
     async fn admit_joining(&self, from: &CallSource) -> Result<AdmittedCall, Box<Refused>> {
         let mut admitted = self.admit(from, CallKind::ChangeMembers, ResourceScope::everything()).await?;
         self.admit_also(&mut admitted, CallKind::ChangeAccess, ResourceScope::everything()).await?;
-        let level = self.local_feature_level();
         let problem = if self.replication() == ReplicationMode::Priority {
             Problem::new(Code::NotEnabled, "a priority cluster can't be a cell: expected a quorum cluster")
-        } else if level < FeatureLevel::CELLS {
-            let fix = "upgrade all nodes, and run `kunci cluster raise-level`";
-            Problem::new(
-                Code::NotEnabled,
-                format!(
-                    "the cluster has feature level {level}, and cells need {}: {fix}",
-                    FeatureLevel::CELLS
-                ),
-            )
         } else if self.replica.cell_members().is_empty() {
             Problem::new(
                 Code::NoLeader,

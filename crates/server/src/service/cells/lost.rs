@@ -1,10 +1,8 @@
 //! Goes on without a cell that is lost for good: the operator's call at the root, and the steps that each leader then takes.
 
-use super::between::CellQuestion;
 use crate::service::{AdmittedCall, Refused, Service, refusal};
 use futures::future::join_all;
 use kunci_api::wire::{Code, Problem};
-use kunci_core::FeatureLevel;
 use kunci_core::cell::{
     CellCommand, CellNumber, CellRefusal, CellReport, Federation, Placements, REVISION_LAG_MAX,
 };
@@ -42,22 +40,6 @@ impl Service {
             record => record.ok_or(CellRefusal::UnknownCell),
         };
         let record = record.map_err(|why| refusal::cell_unchanged(&why))?;
-        let too_old = |level, old| {
-            let detail = format!(
-                "giving up a cell needs feature level {level} in cell {}: upgrade that cell, and run `kunci cluster raise-level` there",
-                view.name_of(old)
-            );
-            Err(Problem::new(Code::NotEnabled, detail).into())
-        };
-        if self.local_feature_level() < FeatureLevel::RECOVERY {
-            return too_old(FeatureLevel::RECOVERY, view.me);
-        }
-        // A cell that doesn't answer may be lost too. The names are inherited only after it has answered or was given up.
-        for other in self.cell.contacts.reachable(view).without(cell.into()).iter() {
-            if matches!(self.ask_if_upgraded(other, CellQuestion::Room, Vec::new()).await, Ok(None)) {
-                return too_old(FeatureLevel::LIVE_MOVES, other);
-            }
-        }
         let checks =
             join_all(record.members.iter().map(|member| self.replica.check_reaches(record.cluster, member)));
         let Some((member, _)) = record.members.iter().zip(checks.await).find(|(_, check)| check.is_ok())
@@ -75,7 +57,7 @@ impl Service {
 
     /// The command that inherits the shards of lost cells, once every other cell has reported that it knows of the losses.
     pub(super) fn inheritance(&self, view: &Federation) -> Option<CellCommand> {
-        if !view.has_lost_shards() || self.local_feature_level() < FeatureLevel::RECOVERY {
+        if !view.has_lost_shards() {
             return None;
         }
         let report_of = |cell| {
@@ -96,7 +78,6 @@ impl Service {
     pub(super) async fn keep_up_with(&self, report: &CellReport) -> Result<(), Box<Problem>> {
         let floor = report.revision.min(Revision::FLOOR_MAX);
         let is_due = floor.get().saturating_sub(self.local_revision().get()) > REVISION_LAG_MAX
-            && self.local_feature_level() >= FeatureLevel::RECOVERY
             && report.view.is_confirmed()
             && self.federation().is_some_and(|view| view.is_confirmed());
         if is_due {

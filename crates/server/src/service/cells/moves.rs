@@ -20,7 +20,6 @@ struct PlannedMove {
     /// This cell's name.
     from: String,
     to: CellNumber,
-    is_live: bool,
     survey: ShardSurvey,
 }
 
@@ -29,14 +28,10 @@ impl Service {
     pub(crate) async fn begin_move(&self, asked: &MoveRequest, from: &CallSource) -> Outcome<MovesBody> {
         let admitted = self.admit(from, CallKind::ChangeMembers, ResourceScope::everything()).await?;
         if let Some(plan) = self.plan_move(asked).await.map_err(|problem| self.refuse(*problem))? {
-            let (PlannedMove { shard, to, is_live, survey, .. }, only_if_free) = (plan, asked.only_if_free);
-            let command = if is_live {
-                let cuts = self.cuts(&shard, &survey).await;
-                CellCommand::Migrate(MigrationCommand::Begin { shard, to, only_if_free, cuts })
-            } else {
-                CellCommand::Drain { shard, to, only_if_free }
-            };
-            self.change_cell(command, &admitted).await?;
+            let (PlannedMove { shard, to, survey, .. }, only_if_free) = (plan, asked.only_if_free);
+            let cuts = self.cuts(&shard, &survey).await;
+            let begin = MigrationCommand::Begin { shard, to, only_if_free, cuts };
+            self.change_cell(CellCommand::Migrate(begin), &admitted).await?;
         }
         self.read_moves(&asked.namespace, &admitted, from).await
     }
@@ -55,11 +50,11 @@ impl Service {
         let read = self
             .read(&admitted, |table| shown.iter().map(|name| listed(table.listed(name))).collect())
             .await?;
-        let preview = plan.map(|PlannedMove { from, is_live, survey, .. }| {
+        let preview = plan.map(|PlannedMove { from, survey, .. }| {
             let ShardSurvey { locks, waiters, keys, has_znodes, obstacles, .. } = survey;
             MovePreviewBody {
                 from,
-                live: is_live,
+                live: true,
                 locks,
                 waiters,
                 keys,
@@ -120,9 +115,9 @@ impl Service {
             );
             return Err(Problem::new(Code::PeerUnreachable, detail).into());
         }
-        let room = self.ask_if_upgraded(to, CellQuestion::Room, Vec::new()).await?;
-        let room = room.map(|bytes| bytes.as_ref().try_into().map_or(0, u64::from_be_bytes));
-        if let Some(room) = room.filter(|room| *room < needed) {
+        let room = self.ask_for_operator(to, CellQuestion::Room, Vec::new()).await?;
+        let room = room.as_ref().try_into().map_or(0, u64::from_be_bytes);
+        if room < needed {
             let detail = format!(
                 "the namespace has {needed} bytes of state in cell {from}, and cell {target} has room for {room}: raise the policy's \
                  stateBytesMax, or choose another cell"
@@ -130,7 +125,7 @@ impl Service {
             return Err(Problem::new(Code::UnsafeChange, detail).into());
         }
         let _turn = fair::turn(fair::LargeRequest::Read).await;
-        Ok(Some(PlannedMove { survey: self.survey(&shard).await, shard, from, to, is_live: room.is_some() }))
+        Ok(Some(PlannedMove { survey: self.survey(&shard).await, shard, from, to }))
     }
 
     /// Aborts this cell's moves of a namespace.

@@ -3,8 +3,7 @@
 use super::between::CellQuestion;
 use super::status::{HELD_COUNTED_MAX, HELD_SHOWN_MAX};
 use crate::service::{CallKind, CallSource, Outcome, Service, Stamped, refusal};
-use kunci_api::wire::{CellRemovalBody, Code, Problem, RemoveCellRequest};
-use kunci_core::FeatureLevel;
+use kunci_api::wire::{CellRemovalBody, Problem, RemoveCellRequest};
 use kunci_core::cell::{CellCommand, CellNumber, CellRefusal, CellStanding, Federation};
 use kunci_process::fair;
 use kunci_types::{ResourceName, ResourceScope};
@@ -61,23 +60,11 @@ impl Service {
         })
     }
 
-    /// The resources in other cells whose leases this one has granted. It also checks that all cells can read of a removal.
+    /// The resources in other cells whose leases this one has granted.
     async fn granted_elsewhere(&self, view: &Federation) -> Result<Vec<String>, Box<Problem>> {
         let mut names = Vec::new();
         for cell in view.others().iter() {
-            let Some(lines) = self.ask_if_upgraded(cell, CellQuestion::Granted, vec![view.me.get()]).await?
-            else {
-                let old = view.name_of(if self.local_feature_level() < FeatureLevel::LIVE_MOVES {
-                    view.me
-                } else {
-                    cell
-                });
-                let detail = format!(
-                    "a removal needs feature level {} in all cells: upgrade cell {old}, and run `kunci cluster raise-level` there",
-                    FeatureLevel::LIVE_MOVES
-                );
-                return Err(Problem::new(Code::NotEnabled, detail).into());
-            };
+            let lines = self.ask_for_operator(cell, CellQuestion::Granted, vec![view.me.get()]).await?;
             names.extend(String::from_utf8_lossy(&lines).lines().map(str::to_owned));
         }
         Ok(names)

@@ -6,7 +6,6 @@ use super::between::{CellQuestion, readable};
 use crate::service::{Service, refusal};
 use futures::future::{join_all, join4};
 use kunci_api::wire::Problem;
-use kunci_core::FeatureLevel;
 use kunci_core::cell::{CellCommand, CellNumber, CellReport, Federation, Move, RootSettings};
 use kunci_process::{now, since, sleep, timeout};
 use std::collections::BTreeMap;
@@ -103,7 +102,7 @@ impl Service {
         let drained: Vec<_> =
             news.view.moves.iter().filter(|one| one.to == own && one.phase.seal().is_some()).collect();
         // A drained shard comes without records, so those that this cell still has of it must go before it takes over.
-        if !drained.is_empty() && self.local_feature_level() >= FeatureLevel::LIVE_MOVES {
+        if !drained.is_empty() {
             let view = Arc::new(Federation { moves: Vec::new(), ..(*news.view).clone() });
             self.commit_step(CellCommand::Learn(CellReport { view, ..news })).await?;
             if !self.federation().is_some_and(|view| view.is_confirmed()) {
@@ -119,10 +118,6 @@ impl Service {
     /// A restored root takes the newest closures before it is confirmed, or else it would lift them in all cells.
     async fn take_closures_of(&self, cell: CellNumber) -> Result<(), Box<Problem>> {
         let bytes = self.ask_cell(cell, CellQuestion::Settings, Vec::new()).await?;
-        // In earlier releases only the root answers.
-        if bytes.is_empty() {
-            return Ok(());
-        }
         let theirs = readable(RootSettings::decode(&bytes))?;
         // The closures of a third cell may get in between, which voids the command.
         while let Some(command) = self.replica.local_view(|table| theirs.closures_for(&table.view())).value {
@@ -175,6 +170,7 @@ impl Service {
         }
     }
 
+    /// No move begins as a drain, but stored data may have one that was begun at feature level 6.
     async fn advance(&self, one: &Move) {
         if one.live.is_none()
             && self.replica.read(|table| table.can_advance(one)).await.is_ok_and(|read| read.value)

@@ -2,13 +2,13 @@
 
 use crate::service::Service;
 use kunci_api::wire::Problem;
+use kunci_core::LockTable;
 use kunci_core::cell::{Federation, MigrationCommand, Placements};
-use kunci_core::{FeatureLevel, LockTable};
 use kunci_process::{sleep, timeout};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The pause after a change or a failure, and between two looks at the feature level.
+/// The pause after a change or a failure.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// How long a discard waits for the further moves of this cell.
 const MOVES_WITHIN: Duration = Duration::from_secs(20);
@@ -19,8 +19,7 @@ impl Service {
         let (mut changes, mut cleaned) = (self.federation_changes(), Placements::default());
         loop {
             let Some(view) = changes.borrow_and_update().clone() else { return };
-            let may_discard = view.is_confirmed() && self.local_feature_level() >= FeatureLevel::LIVE_MOVES;
-            let changed = if may_discard && self.discard_since(&cleaned, &view).await.is_ok() {
+            let changed = if view.is_confirmed() && self.discard_since(&cleaned, &view).await.is_ok() {
                 cleaned.clone_from(&view.placements);
                 changes.changed().await
             } else {

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 /// With fewer voters than this, the loss of one is the loss of the quorum.
 const VOTERS_MIN: usize = 3;
-/// The command lines of release 0.3.0 and earlier ones look for these words.
 pub(super) const NO_LEADER: &str = "this node knows no leader";
 
 /// What an operator should look at among the members.

@@ -97,7 +97,7 @@ pub(crate) fn moving() -> Problem {
 }
 
 const HELD: &str = "is held: use `kunci cells move`, which moves a namespace in use";
-const LASTING: &str = "is a key or znode without an end, which moves only from feature level 7: delete it, or upgrade both cells";
+const LASTING: &str = "is a key or znode without an end, for which a drain would wait for ever";
 
 fn about(name: &ResourceName, code: Code, what: &str) -> Problem {
     let detail = format!("{} {what}", Quoted(name.as_str()));

@@ -30,7 +30,7 @@ pub(super) static ALL: &[InjectedBug] = &[
         name: "seal_before_retry_window",
         what: "a drain is sealed while the source still remembers requests",
         breaks: &["cell_one_effect"],
-        aim: |plan| with_federation(plan, CellsPlan { draining: &['n', 'o', 'p'], ..SMALL }),
+        aim: |plan| with_federation(plan, CellsPlan { draining: &[0, 1, 2], ..SMALL }),
         begin: || inject(Bug::SealBeforeRetryWindow),
     },
     InjectedBug {

@@ -58,6 +58,13 @@ pub(super) static ALL: &[InjectedBug] = &[
         begin: || inject_bug(Bug::LevelRaisedUnasked),
     },
     InjectedBug {
+        name: "low_level_served",
+        what: "a leader serves at the feature level of old data, without raising it",
+        breaks: &["level_served"],
+        aim: |plan| plan.has_old_data = true,
+        begin: || inject_bug(Bug::LowLevelServed),
+    },
+    InjectedBug {
         name: "late_write_carried_out",
         what: "a node that has stood still carries out the writes that have waited in its sockets",
         breaks: &["s11_late_writes"],

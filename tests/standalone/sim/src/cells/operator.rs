@@ -7,8 +7,11 @@ use crate::plan::CellRecovery;
 use crate::randomness::Seeded;
 use crate::simulation::Simulation;
 use http::Method;
-use kunci_core::cell::RESTORE_CLOSURE;
+use kunci_core::cell::{CellCommand, RESTORE_CLOSURE, Shard};
+use kunci_core::command::Command;
 use kunci_replica::backup::Backup;
+use kunci_replica::{Refusal, Replica};
+use kunci_types::SlotRange;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -162,14 +165,16 @@ impl CellOperator {
         if self.random.below(5) == 0 {
             return self.abort(&nodes, namespace).await;
         }
-        let mut body = json!({ "namespace": namespace, "to": self.random.pick(&NAMES) });
+        let (to, mut slots) = (self.random.index(NAMES.len()), SlotRange::ALL);
+        let mut body = json!({ "namespace": namespace, "to": NAMES[to] });
         if self.random.below(slots_one_of) == 0 {
-            let (first, slots) = (self.random.below(4), u64::from(QUARTER_SLOTS));
-            body["slots"] = json!(format!(
-                "{}-{}",
-                first * slots,
-                (first + 1 + self.random.below(4 - first)) * slots - 1
-            ));
+            let first = self.random.index(4) as u16;
+            let end = first + 1 + self.random.index(4 - usize::from(first)) as u16;
+            slots = SlotRange::new(first * QUARTER_SLOTS, end * QUARTER_SLOTS - 1).unwrap_or(slots);
+            body["slots"] = json!(slots.to_string());
+        }
+        if self.sim.plan().cells.is_some_and(|cells| cells.draining.contains(&to)) {
+            return self.drain(Shard { namespace: namespace.to_owned(), slots }, NAMES[to]).await;
         }
         // Most moves are sealed within milliseconds, so an abort meets one only if it is sent beside it.
         let abort_after = (self.random.below(3) == 0).then(|| Duration::from_millis(self.random.below(30)));
@@ -179,5 +184,19 @@ impl CellOperator {
             Some(())
         };
         drop(tokio::join!(biased; self.ask(&nodes, "/cells/move", Some(&body)), abort));
+    }
+
+    /// No call begins a drain, so it is proposed at a cell's leader. A cell that owns nothing of the shard ignores it.
+    async fn drain(&self, shard: Shard, to: &'static str) {
+        for cell in self.sim.announced() {
+            let shard = shard.clone();
+            let begin = async move |replica: Replica| {
+                let to = replica.federation().and_then(|view| view.named(to)).ok_or(Refusal::NoLeader)?;
+                replica
+                    .propose(Command::Cell(CellCommand::Drain { shard, to, only_if_free: false }.into()))
+                    .await
+            };
+            cell.ask_leader(begin).await;
+        }
     }
 }
