@@ -37,7 +37,8 @@ pub fn main() -> ExitCode {
         }
     };
     let output = Output::new(cli.command.form());
-    let exit = match look_at_variables(&cli.command, &output).and_then(|()| run(cli, &output)) {
+    let exit = match look_at_variables(&cli.command, &output).and_then(|warnings| run(cli, warnings, &output))
+    {
         Ok(exit) => exit,
         Err(failure) => {
             output.report(&failure);
@@ -48,23 +49,22 @@ pub fn main() -> ExitCode {
 }
 
 /// Warns of misspelt variables in the environment. A node refuses to start with one, as with a misspelt setting in its
-/// file.
-fn look_at_variables(command: &Command, output: &Output) -> Result<(), Failure> {
-    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    let misspelt = variables::misspelt(names);
+/// file. Returns a node's warnings about other variables, which belong in its log.
+fn look_at_variables(command: &Command, output: &Output) -> Result<Vec<String>, Failure> {
+    let misspelt = variables::misspelt(variables::names());
     let is_of_node =
         matches!(command, Command::Server(_)) || matches!(command, Command::Config(args) if args.is_check());
     if is_of_node && !misspelt.is_empty() {
         return Err(Failure::usage(misspelt.join("; ")));
     }
     misspelt.iter().for_each(|text| output.message(text));
-    Ok(())
+    Ok(if is_of_node { variables::ignored(variables::names()) } else { Vec::new() })
 }
 
-fn run(cli: Cli, output: &Output) -> Result<Exit, Failure> {
+fn run(cli: Cli, warnings: Vec<String>, output: &Output) -> Result<Exit, Failure> {
     match cli.command {
-        Command::Server(args) => commands::server::run(args),
-        Command::Config(args) => commands::server::run_config(args, output),
+        Command::Server(args) => commands::server::run(args, warnings),
+        Command::Config(args) => commands::server::run_config(args, warnings, output),
         Command::Repair(args) => commands::repair::run(&args, output),
         Command::Bench(args) => commands::bench::run(&args, output),
         Command::Cert(args) => commands::cert::run(&args, output),

@@ -28,8 +28,6 @@ const OF_OTHERS: [&str; 15] = [
     "--no-deps",
     "--omit",
 ];
-/// Manual pages don't show aliases. `command_line::aliases` tests that these work.
-const ALIASES: [&str; 5] = ["--agreement", "--audit-folder", "--doors", "--folder", "--patience"];
 
 fn files_below(directory: &Path, extension: &str) -> Vec<PathBuf> {
     let items = std::fs::read_dir(directory).unwrap().map(|item| item.unwrap().path());
@@ -96,7 +94,7 @@ fn flags_and_variables_that_pages_name_are_there() {
             unknown.push(format!("{page}: {variable}"));
         }
     }
-    unknown.retain(|named| !OF_OTHERS.iter().chain(&ALIASES).any(|other| named.ends_with(other)));
+    unknown.retain(|named| !OF_OTHERS.iter().any(|other| named.ends_with(other)));
     assert!(unknown.is_empty(), "no manual page has:\n{}", unknown.join("\n"));
 }
 

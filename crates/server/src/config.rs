@@ -34,29 +34,12 @@ pub struct GivenValue {
 }
 
 impl GivenValue {
-    /// Reads a setting from the environment, by its name or its alias. `variable` looks up one variable.
-    ///
-    /// # Errors
-    /// When both variables are set, to different values.
-    pub fn from_environment(
-        setting: Setting,
-        variable: impl Fn(&str) -> Option<OsString>,
-    ) -> Result<Option<Self>, ConfigError> {
-        let mut values = setting.variables().filter_map(|name| {
-            // An empty variable counts as unset, since compose files and unit files unset one that way.
-            let text = variable(&name).filter(|text| !text.is_empty())?;
-            Some(Self { text, origin: Origin::Environment(name) })
-        });
-        let Some(first) = values.next() else { return Ok(None) };
-        values.try_for_each(|other| first.check_equals(&other, setting))?;
-        Ok(Some(first))
-    }
-
-    fn check_equals(&self, other: &Self, setting: Setting) -> Result<(), ConfigError> {
-        if self.text == other.text {
-            return Ok(());
-        }
-        Err(ConfigError::Conflict { setting, first: self.origin.clone(), second: other.origin.clone() })
+    /// Reads a setting from the environment. `variable` looks up one variable.
+    pub fn from_environment(setting: Setting, variable: impl Fn(&str) -> Option<OsString>) -> Option<Self> {
+        let name = setting.variable();
+        // An empty variable counts as unset, since compose files and unit files unset one that way.
+        let text = variable(&name).filter(|text| !text.is_empty())?;
+        Some(Self { text, origin: Origin::Environment(name) })
     }
 }
 
@@ -71,8 +54,7 @@ impl Layers {
     /// that `file` or the environment names, then the defaults.
     ///
     /// # Errors
-    /// When the file can't be read, isn't TOML, or has an unknown key, and when one layer gives a setting and its alias
-    /// different values.
+    /// When the file can't be read, isn't TOML, or has an unknown key.
     pub fn read(
         flags: BTreeMap<Setting, OsString>,
         file: Option<PathBuf>,
@@ -86,7 +68,7 @@ impl Layers {
         for setting in Setting::ALL {
             let from_flag =
                 flags.remove(&setting).map(|text| GivenValue { text, origin: Origin::Flag(setting.flag()) });
-            let from_variable = GivenValue::from_environment(setting, &variable)?;
+            let from_variable = GivenValue::from_environment(setting, &variable);
             let by_default =
                 || setting.default().map(|text| GivenValue { text: text.into(), origin: Origin::Default });
             let value = from_flag.or(from_variable).or_else(|| in_file.remove(&setting)).or_else(by_default);

@@ -52,7 +52,13 @@ pub enum NodeEnd {
 pub type OnEntered = Box<dyn FnOnce(&Replica) + Send>;
 
 /// Runs a node until it is stopped. `given` is what `settings` were made from, and `read` reads that again for a reload.
-pub fn run(settings: &Settings, given: Layers, read: ReadSettings) -> BoxFuture<'_, NodeEnd> {
+/// The log begins with the `warnings`.
+pub fn run(
+    settings: &Settings,
+    given: Layers,
+    read: ReadSettings,
+    warnings: Vec<String>,
+) -> BoxFuture<'_, NodeEnd> {
     Box::pin(async move {
         let node = settings.address(settings.listen);
         let logs =
@@ -67,6 +73,9 @@ pub fn run(settings: &Settings, given: Layers, read: ReadSettings) -> BoxFuture<
                 }
             };
         end_on_panic();
+        for warning in warnings {
+            tracing::warn!("{warning}");
+        }
         let levels = logs.levels.clone();
         let ended = started(settings, |certificates, audit| Reload {
             began: given,

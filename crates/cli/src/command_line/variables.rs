@@ -1,4 +1,4 @@
-//! Finds misspelt `KUNCI_` variables in the environment. It reads only their names.
+//! Finds the `KUNCI_` variables in the environment that nobody reads. It reads only their names.
 
 use crate::cluster::environment::OF_A_LOCK;
 use crate::cluster::target::ENDPOINTS;
@@ -6,19 +6,46 @@ use crate::cluster::target::VARIABLES;
 use crate::exit::refusal::BEST_EFFORT_VARIABLE;
 use kunci_client::unstable::guard;
 use kunci_server::config::{FILE_VARIABLE, Setting, nearest};
+use kunci_supervision::parent::PARENT_VARIABLE;
 
 const PREFIX: &str = "KUNCI_";
 
-/// Finds misspelt names, and the known name that each resembles. Other names are ignored: an orchestrator sets some for
-/// a service called kunci, such as `KUNCI_SERVICE_HOST`.
-pub(crate) fn misspelt(names: impl Iterator<Item = String>) -> Vec<String> {
-    let settings = Setting::ALL.into_iter().flat_map(Setting::variables);
-    let others = [ENDPOINTS, FILE_VARIABLE, BEST_EFFORT_VARIABLE, guard::VARIABLE]
+/// The names of this process's variables.
+pub(crate) fn names() -> impl Iterator<Item = String> {
+    std::env::vars_os().filter_map(|(name, _)| name.into_string().ok())
+}
+
+/// The variables that some command of kunci reads or sets.
+fn known() -> Vec<String> {
+    let others = [ENDPOINTS, FILE_VARIABLE, BEST_EFFORT_VARIABLE, guard::VARIABLE, PARENT_VARIABLE]
         .into_iter()
         .chain(VARIABLES)
         .chain(OF_A_LOCK)
         .map(str::to_owned);
-    let known: Vec<String> = settings.chain(others).collect();
+    Setting::ALL.into_iter().map(Setting::variable).chain(others).collect()
+}
+
+/// A node's warnings about the names that it ignores. They are no error, because a user's own variable may begin with `KUNCI_` too.
+pub(crate) fn ignored(names: impl Iterator<Item = String>) -> Vec<String> {
+    let known = known();
+    names
+        .filter(|name| name.starts_with(PREFIX) && !known.contains(name) && !is_service_link(name))
+        .map(|name| {
+            format!(
+                "the variable {name} is no setting, and is ignored; `kunci server --help` lists the settings"
+            )
+        })
+        .collect()
+}
+
+/// Whether Kubernetes sets this variable for a service, such as `KUNCI_SERVICE_HOST` or `KUNCI_NODES_PORT_7400_TCP`.
+fn is_service_link(name: &str) -> bool {
+    name.split('_').any(|word| word == "SERVICE" || word == "PORT")
+}
+
+/// Finds misspelt names, and the known name that each resembles.
+pub(crate) fn misspelt(names: impl Iterator<Item = String>) -> Vec<String> {
+    let known = known();
     let words: Vec<String> =
         known.iter().filter_map(|name| name.strip_prefix(PREFIX)).map(str::to_lowercase).collect();
     let meant = |name: &String| {
@@ -51,9 +78,17 @@ mod tests {
         let service = ["SERVICE_HOST", "SERVICE_PORT", "PORT", "PORT_7400_TCP", "PORT_7400_TCP_ADDR"];
         for name in service.map(|name| format!("KUNCI_{name}")) {
             assert_eq!(said(&name), [""; 0], "{name}");
+            assert_eq!(ignored(std::iter::once(name)), [""; 0]);
         }
-        for name in ["KUNCI_ENDPOINTS", "KUNCI_DOORS", "KUNCI_PROTOCOLS", "KUNCI_OWNER", "PATH", "KUNCI_"] {
+        for name in ["KUNCI_ENDPOINTS", "KUNCI_PROTOCOLS", "KUNCI_OWNER", "PATH", "KUNCI_"] {
             assert_eq!(said(name), [""; 0], "{name}");
         }
+    }
+
+    #[test]
+    fn a_node_warns_only_of_names_that_no_command_knows() {
+        let names = ["KUNCI_ENDPOINTS", "KUNCI_PROTOCOLS", "KUNCI_OWNER", "PATH", "KUNCI_UNHEARD_OF"];
+        let warnings = ignored(names.map(str::to_owned).into_iter());
+        assert!(matches!(&warnings[..], [only] if only.contains("KUNCI_UNHEARD_OF")), "{warnings:?}");
     }
 }

@@ -42,8 +42,8 @@ pub(crate) struct AuditArgs {
     /// Read the files in this data directory, even while its node is down. Environment: KUNCI_DATA
     #[arg(long, value_name = "DIR", conflicts_with = "endpoints")]
     data: Option<PathBuf>,
-    /// The directory of the audit log, if it isn't the data directory. Environment: KUNCI_AUDIT_DIR, or its alias KUNCI_AUDIT_FOLDER
-    #[arg(long = "dir", visible_alias = "folder", value_name = "DIR", conflicts_with = "endpoints")]
+    /// The directory of the audit log, if it isn't the data directory. Environment: KUNCI_AUDIT_DIR
+    #[arg(long = "dir", value_name = "DIR", conflicts_with = "endpoints")]
     directory: Option<PathBuf>,
     /// Only records of resources whose name begins with this.
     #[arg(long, value_name = "PREFIX", allow_hyphen_values = true, conflicts_with = "resource")]
@@ -102,15 +102,15 @@ impl AuditArgs {
     }
 
     /// The directory of the files to read; `None` if the cluster is to be asked.
-    fn directory(&self, output: &Output) -> Result<Option<PathBuf>, Failure> {
+    fn directory(&self, output: &Output) -> Option<PathBuf> {
         if self.directory.is_some() || self.cluster.has_flag() {
-            return Ok(self.directory.clone());
+            return self.directory.clone();
         }
-        let variable = |setting| match GivenValue::from_environment(setting, |name| std::env::var_os(name)) {
-            Ok(given) => Ok(given.map(|given| PathBuf::from(given.text))),
-            Err(error) => Err(Failure::usage(error.to_string())),
+        let variable = |setting| {
+            GivenValue::from_environment(setting, |name| std::env::var_os(name))
+                .map(|given| PathBuf::from(given.text))
         };
-        let named = variable(Setting::AuditDirectory)?.or(self.data.clone()).or(variable(Setting::Data)?);
+        let named = variable(Setting::AuditDirectory).or(self.data.clone()).or(variable(Setting::Data));
         let has_default = || files_of(DATA_DEFAULT.as_ref()).is_ok_and(|files| !files.is_empty());
         let directory = named.or_else(|| has_default().then(|| DATA_DEFAULT.into()));
         // One node's files may lack records, so a user who gave no flag has to learn that the cluster isn't asked.
@@ -120,7 +120,7 @@ impl AuditArgs {
                 directory.display()
             ));
         }
-        Ok(directory)
+        directory
     }
 
     fn sought(&self) -> SearchFilter {
@@ -165,7 +165,7 @@ fn past_time(text: &str) -> Result<u64, String> {
 
 /// Prints the records, or who held a resource.
 pub(crate) async fn run(args: &AuditArgs, output: &Output) -> Result<Exit, Failure> {
-    match args.directory(output)? {
+    match args.directory(output) {
         Some(directory) => read_files(args, &directory, output),
         None => cluster::run(args, output).await,
     }

@@ -155,7 +155,7 @@ impl SigningArgs {
 #[derive(Debug, Args)]
 struct CertDirectory {
     /// The directory of ca.pem and ca.key, and of the new files.
-    #[arg(long = "dir", visible_alias = "folder", default_value = ".", value_name = "DIR")]
+    #[arg(long = "dir", default_value = ".", value_name = "DIR")]
     directory: PathBuf,
     /// Print what was made as JSON.
     #[arg(long)]

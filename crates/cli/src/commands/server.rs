@@ -29,8 +29,8 @@ Exit codes:
   70  failed while running: the log says why; start the node again
  128 + signal: ended at once, by a second signal";
 
-/// Runs a node until it is stopped.
-pub(crate) fn run(args: ServerArgs) -> Result<Exit, Failure> {
+/// Runs a node until it is stopped. Its log begins with the `warnings`.
+pub(crate) fn run(args: ServerArgs, warnings: Vec<String>) -> Result<Exit, Failure> {
     let read = move || Layers::read(args.given.clone(), args.file.clone(), |name| std::env::var_os(name));
     let given = read().map_err(unusable)?;
     let settings = Settings::check(&given).map_err(unusable)?;
@@ -47,7 +47,7 @@ pub(crate) fn run(args: ServerArgs) -> Result<Exit, Failure> {
         .build()
         .map_err(|error| Failure::new(Exit::Refused, format!("start the runtime: {error}")))?;
     runtime.spawn(async { Orphans::of_this_process().bury_all().await });
-    let ended = runtime.block_on(node::run(&settings, given, Box::new(read)));
+    let ended = runtime.block_on(node::run(&settings, given, Box::new(read), warnings));
     // The remaining tasks have nothing left to do, and a second signal mustn't wait for them.
     runtime.shutdown_background();
     match ended {

@@ -24,7 +24,7 @@ pub(crate) struct WatchArgs {
     pub(crate) after: Option<String>,
     /// How long to retry while no node is reachable.
     #[arg(
-        long = "retry-timeout", visible_alias = "patience", default_value = "30s",
+        long = "retry-timeout", default_value = "30s",
         value_parser = parse, value_name = "DURATION"
     )]
     pub(crate) retry_timeout: Duration,

@@ -110,7 +110,7 @@ pub(crate) struct LockArgs {
     pub(crate) best_effort: BestEffortArgs,
     /// How long to retry while no node or no quorum is reachable; a retried request is applied only once.
     #[arg(
-        long = "retry-timeout", visible_alias = "patience", default_value = "10s",
+        long = "retry-timeout", default_value = "10s",
         value_parser = parse, value_name = "DURATION"
     )]
     pub(crate) retry_timeout: Duration,

@@ -9,7 +9,7 @@ use std::time::Duration;
 pub(crate) struct RetryArgs {
     /// How long to retry while no node or no quorum is reachable; a retried request is applied only once.
     #[arg(
-        long = "retry-timeout", visible_alias = "patience", default_value = "5s",
+        long = "retry-timeout", default_value = "5s",
         value_parser = parse, value_name = "DURATION"
     )]
     pub(crate) retry_timeout: Duration,

@@ -39,11 +39,11 @@ pub enum OpenError {
     #[error(
         "the gate in {} is in use by process {process}: end that one, or take another directory; two that compare alone \
          would each let in what the other has refused",
-        folder.display()
+        directory.display()
     )]
     InUse {
         /// The directory.
-        folder: PathBuf,
+        directory: PathBuf,
         /// Its process id; empty when it couldn't be read.
         process: String,
     },

@@ -45,11 +45,11 @@ impl Files for SystemFiles {
         path.exists()
     }
 
-    fn is_folder(&self, path: &Path) -> bool {
+    fn is_directory(&self, path: &Path) -> bool {
         path.is_dir()
     }
 
-    fn make_folder(&self, path: &Path) -> io::Result<()> {
+    fn make_directory(&self, path: &Path) -> io::Result<()> {
         DirBuilder::new().mode(DIRECTORY_MODE).create(path)
     }
 
@@ -94,7 +94,7 @@ impl Files for SystemFiles {
         super::removal::remove(path)
     }
 
-    fn sync_folder(&self, directory: &Path) -> Synced {
+    fn sync_directory(&self, directory: &Path) -> Synced {
         Box::pin(ready(sync_directory(directory)))
     }
 

@@ -17,12 +17,12 @@ pub trait Files: fmt::Debug + Send + Sync {
     /// Whether anything has this name.
     fn exists(&self, path: &Path) -> bool;
     /// Whether there is a directory of this name.
-    fn is_folder(&self, path: &Path) -> bool;
+    fn is_directory(&self, path: &Path) -> bool;
     /// Creates a directory. Its parent must exist.
     ///
     /// # Errors
     /// The I/O error of the file system.
-    fn make_folder(&self, path: &Path) -> io::Result<()>;
+    fn make_directory(&self, path: &Path) -> io::Result<()>;
     /// Lists the entries of a directory, in no order.
     ///
     /// # Errors
@@ -49,7 +49,7 @@ pub trait Files: fmt::Debug + Send + Sync {
     /// The I/O error of the file system.
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// Makes new, changed and removed names of a directory durable.
-    fn sync_folder(&self, directory: &Path) -> Synced;
+    fn sync_directory(&self, directory: &Path) -> Synced;
     /// Makes the directory's own name durable, and those of all directories above it, even if another process made
     /// them.
     fn sync_way_to(&self, directory: &Path) -> Synced;

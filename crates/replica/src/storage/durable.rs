@@ -6,19 +6,19 @@ use std::path::Path;
 
 /// Makes new, renamed and removed names in `directory` durable.
 pub(crate) async fn sync_directory(files: &dyn Files, directory: &Path) -> Result<(), DirectoryError> {
-    files.sync_folder(directory).await.map_err(doing("sync directory", directory))
+    files.sync_directory(directory).await.map_err(doing("sync directory", directory))
 }
 
 /// Makes `directory` and all missing directories above it. Their names aren't on disk yet: see [`settle_names`].
 pub(crate) fn make_directory(files: &dyn Files, directory: &Path) -> Result<(), DirectoryError> {
     let missing = directory
         .ancestors()
-        .take_while(|directory| !directory.as_os_str().is_empty() && !files.is_folder(directory));
+        .take_while(|directory| !directory.as_os_str().is_empty() && !files.is_directory(directory));
     let missing: Vec<&Path> = missing.collect();
     missing
         .into_iter()
         .rev()
-        .try_for_each(|directory| files.make_folder(directory).map_err(doing("make directory", directory)))
+        .try_for_each(|directory| files.make_directory(directory).map_err(doing("make directory", directory)))
 }
 
 /// Makes every name in `directory`, and every name on the way to it, durable.

@@ -36,14 +36,14 @@ impl Files for MemoryFiles {
     }
 
     fn exists(&self, path: &Path) -> bool {
-        self.is_folder(path) || locked(&self.files).contains_key(path)
+        self.is_directory(path) || locked(&self.files).contains_key(path)
     }
 
-    fn is_folder(&self, path: &Path) -> bool {
+    fn is_directory(&self, path: &Path) -> bool {
         path.parent().is_none() || locked(&self.directories).contains(path)
     }
 
-    fn make_folder(&self, path: &Path) -> io::Result<()> {
+    fn make_directory(&self, path: &Path) -> io::Result<()> {
         if self.exists(path) {
             return Err(ErrorKind::AlreadyExists.into());
         }
@@ -52,7 +52,7 @@ impl Files for MemoryFiles {
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<PathBuf>> {
-        if !self.is_folder(directory) {
+        if !self.is_directory(directory) {
             return Err(ErrorKind::NotFound.into());
         }
         let (directories, files) = (locked(&self.directories), locked(&self.files));
@@ -91,7 +91,7 @@ impl Files for MemoryFiles {
         Ok(())
     }
 
-    fn sync_folder(&self, _: &Path) -> Synced {
+    fn sync_directory(&self, _: &Path) -> Synced {
         synced()
     }
 

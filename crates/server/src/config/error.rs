@@ -42,20 +42,6 @@ pub enum ConfigError {
         nearest: Option<&'static str>,
     },
 
-    /// A setting that has one value under its name and another under its alias, in the same layer.
-    #[error(
-        "{first} and {second} give different values to the setting `{}` (alias `{}`); remove one of them",
-        setting.name(),
-        setting.alias().unwrap_or_default()
-    )]
-    Conflict {
-        setting: Setting,
-        /// Where one value was given.
-        first: Origin,
-        /// Where the other was given.
-        second: Origin,
-    },
-
     /// A value of the wrong kind or out of bounds.
     #[error("{}: found {found}, expected {expected}", SettingPlace(*setting, origin))]
     BadValue {
@@ -182,10 +168,7 @@ impl fmt::Display for Suggestion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Some(name) => write!(f, "did you mean `{name}`?"),
-            None => {
-                let names: Vec<_> = Setting::ALL.into_iter().flat_map(Setting::keys).collect();
-                write!(f, "expected one of {}", names.join(", "))
-            }
+            None => write!(f, "expected one of {}", Setting::ALL.map(Setting::name).join(", ")),
         }
     }
 }

@@ -21,9 +21,8 @@ pub(super) fn read(path: &Path) -> Result<BTreeMap<Setting, GivenValue>, ConfigE
     for (key, value) in table.get_ref() {
         let line = line_at(key.span().start);
         let key = key.get_ref().as_ref();
-        let Some(setting) = Setting::ALL.into_iter().find(|setting| setting.keys().any(|known| known == key))
-        else {
-            let names = Setting::ALL.into_iter().flat_map(Setting::keys);
+        let Some(setting) = Setting::ALL.into_iter().find(|setting| setting.name() == key) else {
+            let names = Setting::ALL.into_iter().map(Setting::name);
             let nearest = nearest(key, names);
             return Err(ConfigError::UnknownKey {
                 path: path.to_owned(),
@@ -42,11 +41,7 @@ pub(super) fn read(path: &Path) -> Result<BTreeMap<Setting, GivenValue>, ConfigE
                 expected: setting.kind().expected(),
             });
         };
-        let given = GivenValue { text: given, origin };
-        if let Some(earlier) = all.get(&setting) {
-            given.check_equals(earlier, setting)?;
-        }
-        all.insert(setting, given);
+        all.insert(setting, GivenValue { text: given, origin });
     }
     Ok(all)
 }
@@ -116,18 +111,6 @@ mod tests {
         assert_eq!(all[&Setting::Protocols].text, "http,redis");
         assert_eq!(all[&Setting::Peers].text, "a:1,b:1");
         assert!(read_text("protocols = ['http', 1]").is_err());
-    }
-
-    #[test]
-    fn a_key_and_its_alias_must_not_differ() {
-        let all = read_text("protocols = ['http', 'redis']\ndoors = 'http,redis'").unwrap();
-        assert_eq!(all[&Setting::Protocols].text, "http,redis");
-        let error = read_text("audit_dir = 'a'\naudit_folder = 'b'").unwrap_err();
-        assert!(error.contains("kunci.toml:1") && error.contains("kunci.toml:2"), "{error}");
-        assert!(
-            error.contains("different values to the setting `audit_dir` (alias `audit_folder`)"),
-            "{error}"
-        );
     }
 
     #[test]

@@ -195,29 +195,14 @@ impl Setting {
         self.row().0
     }
 
-    /// The name that it had in earlier releases, which works wherever [`Self::name`] does.
-    pub fn alias(self) -> Option<&'static str> {
-        match self {
-            Self::Protocols => Some("doors"),
-            Self::Replication => Some("agreement"),
-            Self::AuditDirectory => Some("audit_folder"),
-            _ => None,
-        }
-    }
-
-    /// Its keys in the file: the name, then the alias.
-    pub(super) fn keys(self) -> impl Iterator<Item = &'static str> {
-        std::iter::once(self.name()).chain(self.alias())
-    }
-
     /// Its name as a flag.
     pub fn flag(self) -> String {
         format!("--{}", self.name().replace('_', "-"))
     }
 
-    /// Its environment variables: that of the name, then that of the alias.
-    pub fn variables(self) -> impl Iterator<Item = String> {
-        self.keys().map(|key| format!("KUNCI_{}", key.to_uppercase()))
+    /// Its name as an environment variable.
+    pub fn variable(self) -> String {
+        format!("KUNCI_{}", self.name().to_uppercase())
     }
 
     /// The default value; `None` if there is none.
@@ -245,7 +230,7 @@ mod tests {
         let setting = Setting::LogFormat;
         assert_eq!(setting.name(), "log_format");
         assert_eq!(setting.flag(), "--log-format");
-        assert_eq!(Vec::from_iter(setting.variables()), ["KUNCI_LOG_FORMAT"]);
+        assert_eq!(setting.variable(), "KUNCI_LOG_FORMAT");
     }
 
     #[test]

@@ -154,9 +154,9 @@ fn a_day_of_operations_breaks_no_guarantee() {
     job.goes_on("the upgrade");
 
     scene.testbed.restart_empty(2);
-    // `cluster mend` doesn't replace a member that the leader heard from a moment ago, so it is repeated.
+    // `cluster repair` doesn't replace a member that the leader heard from a moment ago, so it is repeated.
     until("node 2 is replaced", || {
-        try_kunci(&scene, 5, "cluster mend --after 0s");
+        try_kunci(&scene, 5, "cluster repair --after 0s");
         get(2, "/cluster")["nodeId"] == 6
     });
     scene.testbed.wait_voter(6);

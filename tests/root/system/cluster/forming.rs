@@ -65,7 +65,7 @@ fn mend_replaces_an_emptied_member_unless_its_data_comes_back_or_the_quorum_is_g
     nodes.kill(0);
     std::fs::rename(nodes.data(0), &unmounted).unwrap();
     nodes.start_node(0);
-    let mut mend = Background::start(&mut nodes.command("cluster mend --after 6s"));
+    let mut mend = Background::start(&mut nodes.command("cluster repair --after 6s"));
     mend.until_said("without data: node 1");
     // It stands still until the data is back, however long that takes.
     mend.signal("STOP");
@@ -76,14 +76,14 @@ fn mend_replaces_an_emptied_member_unless_its_data_comes_back_or_the_quorum_is_g
     assert!(mend.wait() == Some(0) && mend.said().contains("no member that answers"), "{}", mend.said());
 
     nodes.empty(0);
-    assert_eq!(nodes.done("cluster mend --after 0s").stdout, "node 4 is a voter, in the place of node 1\n");
+    assert_eq!(nodes.done("cluster repair --after 0s").stdout, "node 4 is a voter, in the place of node 1\n");
     until("the old member is gone", || voters(&nodes.status(1)) == [2, 3, 4]);
     assert_eq!(until_some("a lock is read", || holder(nodes.address(0), "kept")), ("a".to_owned(), token));
     until("the third node knows", || voters(&nodes.status(2)) == [2, 3, 4]);
 
     nodes.empty(0);
     nodes.empty(1);
-    let said = refused(1, &format!("cluster mend --after 0s --endpoints {}", nodes.endpoints()));
+    let said = refused(1, &format!("cluster repair --after 0s --endpoints {}", nodes.endpoints()));
     has(&said, "only 1 of 3 voters have their data");
     assert_eq!(voters(&nodes.status(2)), [2, 3, 4]);
 }

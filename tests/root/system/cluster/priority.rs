@@ -71,7 +71,7 @@ fn priority_nodes_report_their_replication_mode_and_wait_for_cluster_form() {
     assert_eq!([first, second].map(|node| cluster(node).unwrap()["nodeId"].as_u64()), [Some(1), Some(2)]);
     assert!(done(&format!("cluster status {at}")).contains("\nreplication priority, best effort: "));
     assert!(done(&format!("top --once {at}")).contains("(priority, BEST EFFORT)"));
-    assert!(done(&format!("cluster mend {at}")).starts_with("nothing to do"));
+    assert!(done(&format!("cluster repair {at}")).starts_with("nothing to do"));
     assert!(refused(1, &format!("cluster remove 1 {at}")).contains("peers"));
     let findings = words(&kunci(&format!("doctor {at}")));
     assert!(findings.contains("looked at 2 nodes") && !findings.contains("voter"), "{findings}");

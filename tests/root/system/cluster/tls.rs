@@ -75,7 +75,7 @@ fn an_emptied_node_comes_back_with_its_old_certificate_or_with_that_of_its_new_i
     let token = acquire(nodes.address(0), "kept", "w")["fencingToken"].as_u64().unwrap();
     let empty_and_mend = |nodes: &mut Cluster, old: u64, new: u64| {
         nodes.empty(1);
-        let mended = nodes.done("cluster mend --after 0s").stdout;
+        let mended = nodes.done("cluster repair --after 0s").stdout;
         assert_eq!(mended, format!("node {new} is a voter, in the place of node {old}\n"));
         until("the old member is gone", || !voters(&nodes.status(0)).contains(&old));
     };

@@ -44,7 +44,7 @@ pub(super) struct RestoreArgs {
     /// The replication mode of the new cluster, whichever the old one had: quorum or priority. The default is the mode
     /// in the settings of --config, and otherwise quorum.
     #[arg(
-        long = "replication", visible_alias = "agreement", value_parser = replication, value_name = "WORD"
+        long = "replication", value_parser = replication, value_name = "WORD"
     )]
     replication: Option<ReplicationMode>,
     /// Make every fencing token larger than N too, at most 2^52. Tokens continue at the time in microseconds since 1970, so this is

@@ -57,7 +57,7 @@ pub(crate) enum ClusterCommand {
     /// node. It replaces one voter at a time, and only while the other voters are a quorum; otherwise see
     /// docs/lost-quorum.md. With TLS between members, the node keeps its certificate. You can run this command every
     /// few minutes.
-    #[command(visible_alias = "mend", after_help = CODES)]
+    #[command(after_help = CODES)]
     Repair(ClusterRepairArgs),
     /// Form a new cluster whose only member is the node at --endpoints.
     ///

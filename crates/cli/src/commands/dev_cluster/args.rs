@@ -14,7 +14,7 @@ pub(crate) struct DevClusterArgs {
     /// The replication mode: quorum or priority. With priority, one running node is enough, but a lock may get two
     /// holders.
     #[arg(
-        long = "replication", visible_alias = "agreement", default_value = "quorum",
+        long = "replication", default_value = "quorum",
         value_parser = replication, value_name = "WORD"
     )]
     pub(crate) replication: ReplicationMode,
@@ -33,7 +33,7 @@ pub(crate) struct DevClusterArgs {
     #[arg(long, default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1..), value_name = "PORT")]
     pub(crate) base_port: u16,
     /// The protocols that clients may speak, with commas between them: http, native, redis, etcd, zookeeper.
-    #[arg(long = "protocols", visible_alias = "doors", default_value_t, value_parser = protocols, value_name = "PROTOCOL,…")]
+    #[arg(long = "protocols", default_value_t, value_parser = protocols, value_name = "PROTOCOL,…")]
     pub(crate) protocols: EnabledProtocols,
     /// Let the Redis protocol accept FLUSHDB and FLUSHALL, which test suites send.
     #[arg(long)]

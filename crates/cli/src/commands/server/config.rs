@@ -66,16 +66,20 @@ impl ConfigArgs {
     }
 }
 
-/// Runs the command. Both refuse a value that a node would refuse, and print all settings under `--json`.
-pub(crate) fn run_config(args: ConfigArgs, output: &Output) -> Result<Exit, Failure> {
+/// Runs the command. Both refuse a value that a node would refuse, and print all settings under `--json`. A check
+/// prints the `warnings` before its own.
+pub(crate) fn run_config(
+    args: ConfigArgs,
+    mut warnings: Vec<String>,
+    output: &Output,
+) -> Result<Exit, Failure> {
     let is_check = args.is_check();
     let (ConfigCommand::Show(args) | ConfigCommand::Check(args)) = args.command;
     let layers = layers(args.server)?;
     let settings = Settings::check(&layers).map_err(unusable)?;
     if is_check {
-        for warning in check_start(&settings).map_err(|why| Failure::new(Exit::Refused, why))? {
-            output.message(&warning);
-        }
+        warnings.extend(check_start(&settings).map_err(|why| Failure::new(Exit::Refused, why))?);
+        warnings.iter().for_each(|warning| output.message(warning));
         output.answer(&body(&layers), |_| "the settings and their files can be used".to_owned())?;
     } else {
         output.answer(&body(&layers), |_| human(&layers))?;
@@ -98,17 +102,12 @@ struct SettingsJson {
     settings: Vec<SettingJson>,
 }
 
-/// Programs look a setting up by this name, so a renamed setting keeps its old one here.
-fn shown_name(setting: Setting) -> &'static str {
-    setting.alias().unwrap_or(setting.name())
-}
-
 fn body(layers: &Layers) -> SettingsJson {
     let one = |(setting, given): (Setting, Option<&GivenValue>)| {
         let origin = given.map_or(&Origin::Default, |given| &given.origin);
         SettingJson {
             from: origin.to_string(),
-            name: shown_name(setting),
+            name: setting.name(),
             origin: origin.kind(),
             value: given.map(|given| value(setting, given)),
         }
@@ -143,7 +142,7 @@ fn human(layers: &Layers) -> String {
         let origin = given.map_or(&Origin::Default, |given| &given.origin);
         // A setting without a value and without a default is shown as `-`.
         let value = given.map_or_else(|| "-".to_owned(), |given| given.text.to_string_lossy().into_owned());
-        vec![shown_name(setting).to_owned(), value, origin.to_string()]
+        vec![setting.name().to_owned(), value, origin.to_string()]
     });
     table(&["SETTING", "VALUE", "FROM"], &rows.collect::<Vec<_>>())
 }

@@ -1,8 +1,7 @@
 //! Generates one flag for each entry in the table of settings, so that none can be forgotten.
 
 use super::AFTER_HELP;
-use clap::error::ErrorKind;
-use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, value_parser};
+use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, value_parser};
 use kunci_server::config::{FILE_VARIABLE, Setting, ValueKind};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -51,17 +50,9 @@ impl FromArgMatches for ServerArgs {
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
         for setting in Setting::ALL {
-            let mut values = matches.get_many::<OsString>(setting.name()).into_iter().flatten();
-            let Some(first) = values.next() else { continue };
-            if let Some(second) = values.find(|value| *value != first) {
-                let alias = setting.alias().unwrap_or_default().replace('_', "-");
-                let (flag, first, second) = (setting.flag(), first.display(), second.display());
-                let text = format!(
-                    "{flag} (alias --{alias}) is given as `{first}` and as `{second}`; give it only once"
-                );
-                return Err(Error::raw(ErrorKind::ArgumentConflict, text));
+            if let Some(value) = matches.get_one::<OsString>(setting.name()) {
+                self.given.insert(setting, value.clone());
             }
-            self.given.insert(setting, first.clone());
         }
         self.file = matches.get_one(FILE).cloned().or(self.file.take());
         Ok(())
@@ -71,12 +62,7 @@ impl FromArgMatches for ServerArgs {
 fn flag(setting: Setting) -> Arg {
     let long = setting.flag().trim_start_matches('-').to_owned();
     let arg = Arg::new(setting.name()).long(long).value_parser(value_parser!(OsString));
-    let arg = match setting.alias() {
-        // A flag and its alias may both be given, if their values are equal.
-        Some(alias) => arg.visible_alias(alias.replace('_', "-")).action(ArgAction::Append),
-        None => arg.action(ArgAction::Set),
-    };
-    let variable = setting.variables().collect::<Vec<_>>().join(" or ");
+    let variable = setting.variable();
     let default = setting.default().map(|default| format!(" [default: {default}]")).unwrap_or_default();
     let arg = arg.value_name(value_name(setting.kind()));
     let (arg, default) = match setting.kind() {

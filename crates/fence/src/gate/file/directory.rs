@@ -34,7 +34,7 @@ impl Directory {
                 // The process id is only for the error message.
                 let _ = lock.read_to_string(&mut process);
                 let process = process.trim().to_owned();
-                return Err(OpenError::InUse { folder: path.to_owned(), process });
+                return Err(OpenError::InUse { directory: path.to_owned(), process });
             }
             Err(TryLockError::Error(source)) => return Err(doing("lock", &lock_path)(source)),
         }

@@ -39,7 +39,7 @@ fn try_close(files: &dyn Files, directory: &Path) -> io::Result<bool> {
     let mut was_open = false;
     for path in OWN.map(|name| directory.join(name)).iter().filter(|path| there.contains(path)) {
         was_open |= files.make_private(path)?;
-        if files.is_folder(path) {
+        if files.is_directory(path) {
             for file in files.list(path)? {
                 was_open |= files.make_private(&file)?;
             }

@@ -50,13 +50,13 @@ impl Files for InlineFiles {
 
     delegate! {
         exists(path: &Path) -> bool;
-        is_folder(path: &Path) -> bool;
-        make_folder(path: &Path) -> io::Result<()>;
+        is_directory(path: &Path) -> bool;
+        make_directory(path: &Path) -> io::Result<()>;
         list(directory: &Path) -> io::Result<Vec<PathBuf>>;
         read(path: &Path) -> io::Result<Vec<u8>>;
         rename(from: &Path, to: &Path) -> io::Result<()>;
         remove(path: &Path) -> io::Result<()>;
-        sync_folder(directory: &Path) -> Synced;
+        sync_directory(directory: &Path) -> Synced;
         sync_way_to(directory: &Path) -> Synced;
         lock(path: &Path) -> io::Result<FileLock>;
         make_private(path: &Path) -> io::Result<bool>;

@@ -130,11 +130,11 @@ impl Files for Mount {
         self.state().is_ok_and(|state| state.names.exists(path))
     }
 
-    fn is_folder(&self, path: &Path) -> bool {
+    fn is_directory(&self, path: &Path) -> bool {
         self.state().is_ok_and(|state| state.names.is_directory(path))
     }
 
-    fn make_folder(&self, path: &Path) -> io::Result<()> {
+    fn make_directory(&self, path: &Path) -> io::Result<()> {
         self.state()?.names.make_directory(path)
     }
 
@@ -187,14 +187,14 @@ impl Files for Mount {
         state.names.remove(path)
     }
 
-    fn sync_folder(&self, directory: &Path) -> Synced {
+    fn sync_directory(&self, directory: &Path) -> Synced {
         let part = DataPart::of(&directory.join("any"));
         self.sync(part, |state| SyncTarget::Names(directory.to_owned(), state.names.changes_of(directory)))
     }
 
     fn sync_way_to(&self, directory: &Path) -> Synced {
         // The directory above a data directory is the root, which is always there.
-        self.sync_folder(directory.parent().unwrap_or(Path::new("")))
+        self.sync_directory(directory.parent().unwrap_or(Path::new("")))
     }
 
     fn lock(&self, path: &Path) -> io::Result<FileLock> {
