@@ -85,9 +85,10 @@ test("the first line says what the nodes that are up mean for locks", () => {
   expect(service({ agreement: "quorum", nodes: [...nodes("+++"), ...nodes("-", "learner")] }).level).toBe("good");
 });
 
-test("a reason of a later release is shown, and a cell without a verdict is judged by its leader", () => {
-  const body = { agreement: "quorum", nodes: [], leader: 1, warnings: [] };
+test("a reason of a later release is shown, and a missing leader is told in the given words", () => {
+  const body = { agreement: "quorum", nodes: [] };
   const verdict = { granting: false, reasons: [{ code: "new", message: "any words" }], warnings: [] };
   expect(headlines({ ...body, verdict })).toMatchObject([{ level: "bad", text: "No lock is granted: any words." }]);
-  expect(headlines({ ...body, leader: null }, "No leader.")).toMatchObject([{ level: "bad", text: "No leader." }]);
+  const leaderless = { ...verdict, reasons: [{ code: "no_leader", message: "no node leads" }] };
+  expect(headlines({ ...body, verdict: leaderless }, "No leader.")).toMatchObject([{ level: "bad", text: "No leader." }]);
 });

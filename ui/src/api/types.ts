@@ -170,8 +170,7 @@ export interface Verdict {
 }
 
 export interface ClusterBody {
-  /** Left out by a cell of release 0.3.0 or an earlier one. */
-  verdict?: Verdict;
+  verdict: Verdict;
   clusterId: string | null;
   agreement: string;
   leader: number | null;

@@ -6,7 +6,7 @@ import { cellLabel, plain } from "../parts/words";
 import { failedCells, federation, noteOwnCell, ownCell } from "./cells";
 import { now } from "./clock";
 import { poll, type Polled } from "./poll";
-import { headlines, isBestEffort, isLeaderless, verdictOf, warnings, type Finding } from "./service";
+import { headlines, isBestEffort, isLeaderless, warnings, type Finding } from "./service";
 
 const EVERY_MS = 1_000;
 /** What is older than this is called old. */
@@ -67,7 +67,7 @@ export const silentMs = computed(() => (denied.value ? 0 : now.value - (cluster.
 export const outage = computed<string | null>(() => {
   const body = cluster.value.answer?.body;
   if (!body) return null;
-  const { granting, reasons } = verdictOf(body);
+  const { granting, reasons } = body.verdict;
   return granting ? null : reasons.some(isLeaderless) ? "no leader" : "not granting";
 });
 

@@ -1,5 +1,5 @@
 // Puts a node's verdict into words: whether locks are granted, and how many more nodes may fail.
-import type { ClusterBody, Notice, Verdict } from "../api/types";
+import type { ClusterBody, Notice } from "../api/types";
 
 /** Something to know about the cluster, in a sentence. */
 export interface Finding {
@@ -14,20 +14,13 @@ export function isBestEffort(body: Pick<ClusterBody, "agreement">): boolean {
   return body.agreement !== "quorum";
 }
 
-/** The node's verdict. Another cell may run a release without one, and then only its leader and its warnings are known. */
-export function verdictOf(body: Pick<ClusterBody, "verdict" | "leader" | "warnings">): Verdict {
-  if (body.verdict) return body.verdict;
-  const reasons = body.leader === null ? [{ code: "no_leader", message: "no node leads" }] : [];
-  return { granting: reasons.length === 0, reasons, warnings: body.warnings.map((message) => ({ code: "members", message })) };
-}
-
 export function isLeaderless({ code }: Notice): boolean {
   return code === "no_leader" || code === "no_quorum";
 }
 
 /** The first lines about a cluster: each reason for which it grants no lock, or else how many nodes may fail. */
-export function headlines(body: Pick<ClusterBody, "verdict" | "leader" | "warnings" | "agreement" | "nodes">, leaderless?: string): Finding[] {
-  const { granting, reasons } = verdictOf(body);
+export function headlines(body: Pick<ClusterBody, "verdict" | "agreement" | "nodes">, leaderless?: string): Finding[] {
+  const { granting, reasons } = body.verdict;
   if (granting) return [service(body)];
   return reasons.map((reason) => {
     if (leaderless !== undefined && isLeaderless(reason)) return { level: "bad", text: leaderless, isOfThisNode: true };
@@ -36,8 +29,8 @@ export function headlines(body: Pick<ClusterBody, "verdict" | "leader" | "warnin
   });
 }
 
-export function warnings(body: Pick<ClusterBody, "verdict" | "leader" | "warnings">): Finding[] {
-  return verdictOf(body).warnings.map(({ message }) => ({ level: "warn", text: message }));
+export function warnings(body: Pick<ClusterBody, "verdict">): Finding[] {
+  return body.verdict.warnings.map(({ message }) => ({ level: "warn", text: message }));
 }
 
 /** What follows for locks from which nodes are up, when one of them leads. */

@@ -27,7 +27,7 @@ pub struct ApplyRequest {
     /// The callers to remove, with their access tokens. Their leases go on.
     #[serde(default)]
     pub remove_callers: Vec<String>,
-    /// The limits to change. Together with other changes, this needs feature level 7.
+    /// The limits to change.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "object_if_there")]
     #[schema(nullable = false)]
     pub policy: Option<PolicyChangeRequest>,

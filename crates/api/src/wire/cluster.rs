@@ -1,7 +1,7 @@
 //! The JSON responses about the state of a cluster and the health of a node.
 
 use crate::wire::recent::RecentBody;
-use crate::wire::verdict::{VerdictBody, VerdictReason, VerdictWarning};
+use crate::wire::verdict::VerdictBody;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use utoipa::ToSchema;
@@ -14,8 +14,7 @@ pub struct ClusterBody {
     pub cluster_id: Option<String>,
     /// The replication mode, by this node's settings: `quorum`, or `priority`, in which a crash or a partition can give a
     /// lock two holders.
-    #[serde(default = "crate::wire::replication::unnamed")]
-    #[schema(value_type = String, required = true)]
+    #[schema(value_type = String)]
     pub agreement: Cow<'static, str>,
     /// The id of the node that leads, as far as this one knows; `null` when it knows none.
     pub leader: Option<u64>,
@@ -33,16 +32,14 @@ pub struct ClusterBody {
     pub revision: u64,
     /// The cluster time of this node's state, in ms since the cluster's first log entry.
     pub cluster_time_ms: u64,
-    /// Whether locks are granted. Left out by release 0.3.0 and earlier ones.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub verdict: Option<VerdictBody>,
-    /// Left out by a node of no cluster, and by earlier releases.
+    /// Whether locks are granted.
+    pub verdict: VerdictBody,
+    /// Left out by a node of no cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub recent: Option<RecentBody>,
     /// A checksum of each authority whose certificates this node accepts from other members, sorted. Left out without TLS
-    /// between members, by a node of no cluster, and by releases before 0.3.0.
+    /// between members, and by a node of no cluster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub peer_authorities: Vec<String>,
     /// Those of `peerAuthorities` that have signed this node's certificate, directly or through intermediate ones.
@@ -56,46 +53,10 @@ impl ClusterBody {
         crate::wire::is_best_effort(&self.agreement)
     }
 
-    /// The same cluster without what the answering node reports of itself: its verdict, recent history and authorities.
+    /// The same cluster without what the answering node reports of itself: its recent history and its authorities.
     #[must_use]
     pub fn without_own_state(self) -> Self {
-        Self {
-            verdict: None,
-            recent: None,
-            peer_authorities: Vec::new(),
-            own_peer_authorities: Vec::new(),
-            ..self
-        }
-    }
-
-    /// The node's verdict, or what can be told without one from the answer of an earlier release.
-    pub fn verdict(&self) -> VerdictBody {
-        self.verdict.clone().unwrap_or_else(|| self.verdict_of_earlier_release())
-    }
-
-    /// What can be told from the answer of release 0.3.0 or earlier, which has no verdict. That answer shows neither closures nor
-    /// limits. This is the only code that reads the English of a node's warnings.
-    fn verdict_of_earlier_release(&self) -> VerdictBody {
-        if self.cluster_id.is_none() {
-            return VerdictBody::without_cluster();
-        }
-        let is_low_leader =
-            |node: &NodeBody| Some(node.id) == self.leader && node.disk.as_deref() == Some("low");
-        let (mut reasons, mut warnings) = (Vec::new(), Vec::new());
-        if self.nodes.iter().any(is_low_leader) {
-            reasons.push(VerdictReason::StorageLow.notice("the leader's disk is nearly full"));
-        }
-        for text in &self.warnings {
-            let is_down = |node: &&NodeBody| text.starts_with(&format!("node {} isn't heard of", node.id));
-            if text.contains("knows no leader") {
-                reasons.push(VerdictReason::NoLeader.notice(text));
-            } else if let Some(node) = self.nodes.iter().find(is_down) {
-                warnings.push(VerdictWarning::NodeDown.notice(text).of_node(node.id));
-            } else {
-                warnings.push(VerdictWarning::Members.notice(text));
-            }
-        }
-        VerdictBody::new(reasons, warnings)
+        Self { recent: None, peer_authorities: Vec::new(), own_peer_authorities: Vec::new(), ..self }
     }
 }
 

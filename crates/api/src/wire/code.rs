@@ -130,8 +130,8 @@ codes! {
     /// The node can't take that role yet: it hasn't caught up, or isn't healthy. With the reason `moving`, the resource moves
     /// to another cell.
     NotReady = "not_ready", 409, "the node isn't ready", "Wait until `GET /cluster` shows it healthy and caught up, or the move has ended, then ask again.";
-    /// The cluster doesn't take this call: a priority cluster has its members from its settings, and sessions need feature
-    /// level 3; or, with `retryAfterMs`, not every node knows the call yet. Nothing was proposed.
+    /// The cluster doesn't take this call: a priority cluster has its members from its settings;
+    /// or, with `retryAfterMs`, not every node knows the call yet. Nothing was proposed.
     NotEnabled = "not_enabled", 409, "not enabled", "Change the setting `peers` instead; or finish the upgrade of all nodes first.";
     /// A node doesn't know the feature level that is in force, or that is asked for.
     VersionTooOld = "version_too_old", 409, "a node's version is too old", "Upgrade the node that `detail` names, then ask again.";

@@ -300,10 +300,8 @@ pub struct NodeArrivals {
     /// The last memo that it was given.
     pub memo: ImportMemo,
     /// The finished imports of other names that it knows of.
-    #[serde(default)]
     pub earlier_imports: Vec<EarlierImport>,
     /// The system and the prefixes of an unfinished import, for people.
-    #[serde(default)]
     pub unfinished_import: Option<String>,
 }
 

@@ -96,8 +96,7 @@ pub struct InitBody {
     /// Its id: 32 hexadecimal digits.
     pub cluster_id: String,
     /// Its replication mode: `quorum`, or `priority`, whose other nodes join by themselves.
-    #[serde(default = "crate::wire::replication::unnamed")]
-    #[schema(value_type = String, required = true)]
+    #[schema(value_type = String)]
     pub agreement: Cow<'static, str>,
     /// The id that this node has got in the new cluster.
     pub node_id: u64,

@@ -21,7 +21,7 @@ macro_rules! policy {
             pub owner_token_proof: bool,
             /// Whether any number of keys may have no expiry. Otherwise `keysWithoutEndMax` is their limit.
             pub keys_without_end: bool,
-            /// Redis and etcd keys without an expiry in the whole cluster. From feature level 4.
+            /// Redis and etcd keys without an expiry in the whole cluster.
             #[serde(skip_serializing_if = "Option::is_none")]
             #[schema(nullable = false)]
             pub keys_without_end_max: Option<u64>,
@@ -45,7 +45,7 @@ macro_rules! policy {
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
             #[schema(nullable = false)]
             keys_without_end: Option<bool>,
-            /// Redis and etcd keys without an expiry in the whole cluster. From feature level 4.
+            /// Redis and etcd keys without an expiry in the whole cluster.
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
             #[schema(nullable = false)]
             keys_without_end_max: Option<u64>,

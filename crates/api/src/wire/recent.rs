@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 
 /// A node's errors, and how its metrics have changed within the periods of the alert rules. No period begins before its start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(rename_all = "camelCase")]
 pub struct RecentBody {
     /// The logged errors whose condition lasts, and the others of the last hour.
     pub errors: Vec<LoggedErrorBody>,

@@ -4,7 +4,6 @@
 //! as best effort.
 
 use kunci_types::ReplicationMode;
-use std::borrow::Cow;
 
 /// The message that explains best effort to a user.
 pub const BEST_EFFORT: &str = "this cluster serves without a quorum, so a lock may get two holders when a node dies or the network splits";
@@ -15,9 +14,4 @@ pub const BEST_EFFORT_FIX: &str = "if the lock only saves work, or a fence prote
 /// Whether this replication mode promises less than a quorum does. True for an unknown mode.
 pub fn is_best_effort(mode: &str) -> bool {
     ReplicationMode::parse(mode) != Some(ReplicationMode::Quorum)
-}
-
-/// The replication mode to assume when a node's response has none.
-pub(crate) fn unnamed() -> Cow<'static, str> {
-    ReplicationMode::Quorum.as_str().into()
 }

@@ -178,35 +178,12 @@ impl VerdictBody {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::ClusterBody;
-
-    const EARLIER: &str = r#"{"clusterId":"c","leader":1,"nodeId":1,"revision":1,"clusterTimeMs":1,"warnings":[],"nodes":[
-{"id":1,"role":"leader","peer":"p","address":"a","priority":0,"tls":false,"mustProve":false,"healthy":true,"disk":"ok","appliedIndex":1}]}"#;
-
-    fn verdict(old: &str, new: &str) -> VerdictBody {
-        serde_json::from_str::<ClusterBody>(&EARLIER.replace(old, new)).unwrap().verdict()
-    }
-
-    #[test]
-    fn the_answer_of_an_earlier_release_gets_a_verdict() {
-        for (old, new, codes, granting) in [
-            ("[]", "[]", "", true),
-            (r#""c""#, "null", "no_cluster", false),
-            (r#""ok""#, r#""low""#, "storage_low", false),
-            ("[]", r#"["this node knows no leader"]"#, "no_leader", false),
-            ("[]", r#"["node 1 isn't heard of","the cluster has 1 voter"]"#, "node_down members", true),
-        ] {
-            let verdict = verdict(old, new);
-            let found: Vec<_> =
-                verdict.reasons.iter().chain(&verdict.warnings).map(|one| one.code.as_str()).collect();
-            assert_eq!((found.join(" ").as_str(), verdict.granting), (codes, granting));
-        }
-    }
 
     #[test]
     fn a_code_of_a_later_release_is_kept_with_its_message() {
-        let later = r#"[],"verdict":{"granting":false,"more":1,"warnings":[],"reasons":[{"code":"new","message":"m","more":1}]}"#;
-        let verdict = verdict("[]", later);
+        let later =
+            r#"{"granting":false,"more":1,"warnings":[],"reasons":[{"code":"new","message":"m","more":1}]}"#;
+        let verdict: VerdictBody = serde_json::from_str(later).unwrap();
         assert_eq!((verdict.granting, verdict.reasons[0].reason()), (false, None));
         assert_eq!(verdict.reasons, [NoticeBody::new("new", "m".to_owned())]);
     }

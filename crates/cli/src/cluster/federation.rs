@@ -59,12 +59,9 @@ pub(crate) async fn at_root(calls: &Calls) -> Result<Calls, Failure> {
     }
 }
 
-/// Reads the federation. It is empty for a lone cluster, also of a release without cells.
+/// Reads the federation. It is empty for a lone cluster.
 pub(crate) async fn read(calls: &Calls) -> Result<CellsBody, Failure> {
-    match calls.cells().await {
-        Err(error) if error.code() == Some(Code::NotFound) => Ok(CellsBody::default()),
-        read => Ok(read?),
-    }
+    Ok(calls.cells().await?)
 }
 
 /// Whether a cell has answered, and serves its names.

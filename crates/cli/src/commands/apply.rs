@@ -80,15 +80,7 @@ async fn apply(args: &ApplyArgs, wanted: &Configuration, calls: &Calls) -> Resul
         Difference::between(&ClusterConfiguration::read(calls).await?, wanted, args)?;
     // An empty change is only read. Its answer names the cells that still lack an earlier one.
     if !difference.is_empty() || calls.is_in_federation() {
-        let applied: ChangeInCells<AccessChangeBody> = match calls.post("/access/apply", &request).await {
-            Err(error) if error.code() == Some(Code::NotFound) && difference.is_empty() => {
-                return Ok(difference);
-            }
-            Err(error) if error.code() == Some(Code::NotFound) => {
-                return Err(Failure::from(error).and("upgrade all nodes first"));
-            }
-            applied => applied?,
-        };
+        let applied: ChangeInCells<AccessChangeBody> = calls.post("/access/apply", &request).await?;
         (difference.warnings, difference.unconfirmed_cells) =
             (applied.body.warnings, applied.unconfirmed_cells);
     }

@@ -80,7 +80,7 @@ async fn check_cells(target: &Target, calls: &Calls, asked: &ClusterBody, all: &
     let mut whole = ReportJson { findings: cells::findings(all), node_count: 0 };
     whole.findings.extend(cells::of_notes(&FederationReport::of(all.clone(), calls).await));
     // The checks leave out a cell that doesn't serve, and that may be the asked node's.
-    let mut verdict = asked.verdict();
+    let mut verdict = asked.verdict.clone();
     verdict.reasons.retain(|notice| notice.reason() == Some(VerdictReason::CellUnconfirmed));
     whole.findings.extend(conditions::of_reasons(&verdict));
     for (cell, report) in join_all(checks).await {
@@ -102,12 +102,10 @@ pub(super) async fn status_with_faults(ask: &AskArgs) -> Result<(ClusterBody, Ve
     let (target, calls) = (ask.target()?, ask.reads()?);
     let observed = ObservedCluster::ask(&target, &calls, observe::status(&calls).await?, Depth::Faults).await;
     let mut findings = conditions::findings(&observed, Depth::Faults);
-    let ObservedCluster { mut status, verdict, is_verdict_sent, nodes, .. } = observed;
+    let ObservedCluster { mut status, verdict, nodes, .. } = observed;
     findings.retain(|finding| !status.warnings.contains(&finding.found));
     status.warnings.extend(findings.iter().map(DoctorFinding::line));
-    let mut body = status.without_own_state();
-    // An earlier release doesn't show every reason, so its answer can't prove that locks are granted.
-    body.verdict = (is_verdict_sent || !verdict.granting).then_some(verdict);
+    let body = ClusterBody { verdict, ..status.without_own_state() };
     Ok((body, nodes.iter().filter(|node| node.unreached.is_some()).map(|node| node.id).collect()))
 }
 

@@ -49,17 +49,15 @@ pub(crate) async fn run(args: &ForceReleaseArgs, output: &Output) -> Result<Exit
     let forced = Forced { token, reason: names::read("reason", Reason::parse(&args.reason))? };
     let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
     let was_waiting = is_waiting_key(&calls, &resource).await;
-    let mut answer =
-        explain_delay(&calls, retry_timeout, output, calls.force_release(&resource, &forced)).await;
-    // A node of an earlier release refuses the field `deleteData`, so only a node that asks for it gets it.
-    let deletes_data = args.delete_data && answer.as_ref().is_err_and(is_about_data);
-    if deletes_data {
-        answer = explain_delay(&calls, retry_timeout, output, calls.force_delete(&resource, &forced)).await;
-    }
+    let answer = if args.delete_data {
+        explain_delay(&calls, retry_timeout, output, calls.force_delete(&resource, &forced)).await
+    } else {
+        explain_delay(&calls, retry_timeout, output, calls.force_release(&resource, &forced)).await
+    };
     let body = answer.map_err(refused)?;
     output.answer(&body, |_| {
-        if deletes_data {
-            format!("{resource}: the data with token {token} is deleted")
+        if args.delete_data {
+            format!("{resource}: the data or lease with token {token} is deleted")
         } else {
             format!("{resource}: the lease with token {token} is ended")
         }

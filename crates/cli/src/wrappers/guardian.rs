@@ -12,8 +12,7 @@ use crate::output::Output;
 use crate::text::duration::parse;
 use clap::Args;
 use file::GuardFile;
-use kunci_api::wire::Code;
-use kunci_client::unstable::wire::{Calls, problem};
+use kunci_client::unstable::wire::Calls;
 use kunci_supervision::proc;
 use kunci_supervision::release::{self, WorkEnded};
 use kunci_supervision::signals::AllSignals;
@@ -158,21 +157,5 @@ async fn end_sessions(
     args: &GuardArgs,
     output: &Output,
 ) -> Result<u64, Failure> {
-    match explain_delay(calls, args.retry_timeout, output, release::end_sessions(calls, secret, proof)).await
-    {
-        Ok(count) => Ok(count),
-        // These are the answers of a cluster below feature level 3, and of an older node by each protocol.
-        Err(error)
-            if problem(&error).is_some_and(|problem| {
-                matches!(problem.code, Code::NotEnabled | Code::Invalid | Code::NotFound)
-            }) =>
-        {
-            Err(Failure {
-                text: "the cluster has no sessions: upgrade it, and run `kunci cluster raise-level`"
-                    .to_owned(),
-                ..error.into()
-            })
-        }
-        Err(error) => Err(error.into()),
-    }
+    Ok(explain_delay(calls, args.retry_timeout, output, release::end_sessions(calls, secret, proof)).await?)
 }

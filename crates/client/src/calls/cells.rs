@@ -30,7 +30,7 @@ impl Calls {
     /// The cells, placements and moves of the federation.
     ///
     /// # Errors
-    /// [`NotFound`](crate::Code::NotFound) from a node without cells, and the [common errors](crate::Error#common-errors).
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn cells(&self) -> Result<CellsBody, Error> {
         self.get("/cells", &[]).await
     }

@@ -85,7 +85,7 @@ fn of_no_cluster(shared: &HttpConnections) -> ClusterBody {
         warnings: Vec::new(),
         revision: 0,
         cluster_time_ms: 0,
-        verdict: Some(VerdictBody::without_cluster()),
+        verdict: VerdictBody::without_cluster(),
         recent: None,
         peer_authorities: Vec::new(),
         own_peer_authorities: Vec::new(),

@@ -121,7 +121,7 @@ impl Service {
             warnings: texts,
             revision: status.revision.get(),
             cluster_time_ms: status.cluster_time.as_ms(),
-            verdict: Some(verdict),
+            verdict,
             recent: None,
             peer_authorities: Vec::new(),
             own_peer_authorities: Vec::new(),

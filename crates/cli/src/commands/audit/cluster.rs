@@ -140,12 +140,7 @@ async fn open(args: &AuditArgs, target: &Target, cells: Vec<CellAddresses>) -> R
     }
     // A refusal says more than a node that is down.
     let failure = logs.into_iter().filter_map(|log| log.failure).max_by_key(|failure| failure.code.is_some());
-    Err(match failure.unwrap_or_else(|| Failure::new(Exit::Unavailable, "the node knows no members")) {
-        failure if failure.code == Some(Code::NotFound) => {
-            failure.and("--data reads the files of a node of any release")
-        }
-        failure => failure,
-    })
+    Err(failure.unwrap_or_else(|| Failure::new(Exit::Unavailable, "the node knows no members")))
 }
 
 impl ClusterLogs<'_> {

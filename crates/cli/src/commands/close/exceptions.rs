@@ -43,7 +43,7 @@ pub(super) async fn check(calls: &Calls, scope: &ResourceScope, output: &Output)
     if let Some(owner) = found.etcd_waiter {
         output.message(&format!(
             "etcd clients that already wait, such as {}, get no turn until the lock is open: stop any that use a lock recipe \
-             of their own, which kunci can't hold back, and all of them if the leader is of release 0.3.0 or older",
+             of their own, which kunci can't hold back",
             quoted(&owner)
         ));
     }

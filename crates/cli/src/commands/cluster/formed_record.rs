@@ -1,7 +1,5 @@
 //! Records in a config map of Kubernetes that a cluster was formed, so that a repeated job forms no second one after all volumes
 //! were lost.
-//!
-//! The chart passes environment variables, because the image of an older release would refuse unknown flags.
 
 use crate::exit::{Exit, Failure};
 use bytes::Bytes;

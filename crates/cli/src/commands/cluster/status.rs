@@ -11,8 +11,7 @@ use kunci_api::wire::{BEST_EFFORT, ClusterBody, NodeBody};
 pub(super) async fn run(args: &ClusterStatusArgs, output: &Output) -> Result<Exit, Failure> {
     let (status, unreached) = status_with_faults(&args.ask).await?;
     output.answer(&status, |status| {
-        let reasons = status.verdict.iter().flat_map(|verdict| &verdict.reasons);
-        let headlines = reasons.map(|reason| not_granting(None, &reason.message));
+        let headlines = status.verdict.reasons.iter().map(|reason| not_granting(None, &reason.message));
         headlines.chain([human_form(status, &unreached)]).collect::<Vec<_>>().join("\n")
     })?;
     Ok(Exit::Done)
@@ -86,6 +85,7 @@ fn title(cluster: &ClusterBody) -> String {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
+    use kunci_api::wire::VerdictBody;
 
     pub(in crate::commands::cluster) fn node(id: u64, role: &'static str, applied_index: u64) -> NodeBody {
         NodeBody {
@@ -119,7 +119,7 @@ pub(super) mod tests {
             warnings: vec!["node 2 is down".to_owned()],
             revision: 1,
             cluster_time_ms: 1,
-            verdict: None,
+            verdict: VerdictBody::new(Vec::new(), Vec::new()),
             recent: None,
             peer_authorities: Vec::new(),
             own_peer_authorities: Vec::new(),

@@ -169,13 +169,6 @@ const CONDITIONS: &[Condition] = &[
     Condition {
         kind: "not_checked",
         severity: Risk,
-        check: Node(nodes::earlier_release),
-        when: "A node's release is too old to report its errors.",
-        advice: "upgrade it, and read its log meanwhile",
-    },
-    Condition {
-        kind: "not_checked",
-        severity: Risk,
         check: Cluster(cluster::locks_unread),
         when: "The leases and queues can't be read, for example without a leader or without the right \
                `read`.",

@@ -42,11 +42,6 @@ pub(super) fn unreached(node: &ObservedNode) -> Option<String> {
     Some(format!("its machine can't be looked at: {}", node.unreached.as_ref()?))
 }
 
-pub(super) fn earlier_release(node: &ObservedNode) -> Option<String> {
-    (node.view.as_ref()?.cluster_id.is_some() && node.recent.is_none())
-        .then(|| "its release doesn't report its errors and recent changes".to_owned())
-}
-
 /// Reports a voter without data. A learner has no data either while it joins, and the cluster's own warnings name it.
 pub(super) fn data_lost(node: &ObservedNode) -> Option<String> {
     (node.id != 0 && node.listed.as_ref()?.role != "learner" && node.view.as_ref()?.cluster_id.is_none())

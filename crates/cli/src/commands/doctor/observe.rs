@@ -32,8 +32,6 @@ pub(super) struct ObservedCluster {
     pub(super) status: ClusterBody,
     /// The leader's reasons if it has answered, since the asked node may be cut off or behind. The warnings are the asked node's.
     pub(super) verdict: VerdictBody,
-    /// False if the verdict was derived from the answer of an earlier release, which doesn't show every reason.
-    pub(super) is_verdict_sent: bool,
     pub(super) nodes: Vec<ObservedNode>,
     /// Some leases, and the longest queues; or why they can't be read.
     pub(super) locks: Result<[Vec<ListedBody>; 2], String>,
@@ -47,13 +45,9 @@ pub(super) struct ObservedNode {
     pub(super) listed: Option<NodeBody>,
     /// What it says about the cluster.
     pub(super) view: Option<ClusterBody>,
-    /// Its verdict.
-    pub(super) verdict: Option<VerdictBody>,
-    /// As in [`ObservedCluster`].
-    pub(super) is_verdict_sent: bool,
-    /// `None` from an earlier release.
+    /// Its errors and recent changes; `None` from a node of no cluster.
     pub(super) recent: Option<RecentBody>,
-    /// The authorities that it trusts between members. Empty without TLS, and from an earlier release.
+    /// The authorities that it trusts between members. Empty without TLS.
     pub(super) peer_authorities: Vec<String>,
     /// Those of them that have signed its certificate.
     pub(super) own_peer_authorities: Vec<String>,
@@ -102,30 +96,28 @@ impl ObservedCluster {
         nodes: Vec<ObservedNode>,
         locks: Result<[Vec<ListedBody>; 2], String>,
     ) -> Self {
-        let (mut verdict, mut is_verdict_sent) = (first.verdict(), first.verdict.is_some());
+        let mut verdict = first.verdict.clone();
         let leader =
-            nodes.iter().find(|node| node.view.as_ref().is_some_and(|view| view.leader == Some(node.id)));
-        if let Some(leader) = leader.filter(|leader| leader.is_verdict_sent || first.leader.is_none())
-            && let Some(of_leader) = &leader.verdict
+            nodes.iter().find_map(|node| node.view.as_ref().filter(|view| view.leader == Some(node.id)));
+        if let Some(leader) = leader
             // The leader doesn't speak for a node that is no member any more.
             && !verdict.reasons.iter().any(|notice| notice.reason() == Some(VerdictReason::Removed))
         {
-            (verdict.granting, verdict.reasons) = (of_leader.granting, of_leader.reasons.clone());
-            is_verdict_sent = leader.is_verdict_sent;
+            (verdict.granting, verdict.reasons) = (leader.verdict.granting, leader.verdict.reasons.clone());
         }
-        Self { status: first, verdict, is_verdict_sent, nodes, locks }
+        Self { status: first, verdict, nodes, locks }
     }
 
     /// Marks the silent members that the leader has lost too. A follower learns of that a second later.
     fn take_losses_from_leader(&mut self) {
         let node = |id| self.nodes.iter().find(|node| node.id == id);
-        let Some(of_leader) = self.status.leader.and_then(|id| node(id)?.verdict.as_ref()) else { return };
+        let Some(leader) = self.status.leader.and_then(|id| node(id)?.view.as_ref()) else { return };
         for listed in self.status.nodes.iter_mut().filter(|listed| listed.healthy) {
             let is_silent = node(listed.id).is_some_and(|node| node.unreached.is_some());
             let is_its_loss = |warning: &&NoticeBody| {
                 warning.warning() == Some(VerdictWarning::NodeDown) && warning.node_id == Some(listed.id)
             };
-            if is_silent && let Some(warning) = of_leader.warnings.iter().find(is_its_loss) {
+            if is_silent && let Some(warning) = leader.verdict.warnings.iter().find(is_its_loss) {
                 listed.healthy = false;
                 self.status.warnings.push(warning.message.clone());
                 self.verdict.warnings.push(warning.clone());
@@ -152,7 +144,6 @@ fn calls_at(target: &Target, listed: &NodeBody) -> Result<Calls, Failure> {
 
 async fn ask_node(calls: &Calls, cluster: &ClusterBody, listed: &NodeBody) -> Result<ObservedNode, Failure> {
     let view = status(calls).await?;
-    let (verdict, is_verdict_sent) = (Some(view.verdict()), view.verdict.is_some());
     let metrics = Scrape::read(&calls.metrics().await?);
     let id = listed.id.to_string();
     let is_member = view.cluster_id == cluster.cluster_id
@@ -163,8 +154,6 @@ async fn ask_node(calls: &Calls, cluster: &ClusterBody, listed: &NodeBody) -> Re
         return Err(unavailable(format!("another node answers at {}", listed.address)));
     }
     Ok(ObservedNode {
-        verdict,
-        is_verdict_sent,
         recent: view.recent.clone(),
         peer_authorities: view.peer_authorities.clone(),
         own_peer_authorities: view.own_peer_authorities.clone(),

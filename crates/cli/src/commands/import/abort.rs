@@ -2,7 +2,7 @@
 
 use super::ImportRun;
 use super::address::OldAddress;
-use super::arrivals::{ASK_EVERY, OLD_NODES, ProbeEnd, probe_once};
+use super::arrivals::{ASK_EVERY, ProbeEnd, probe_once};
 use super::cut_off::CutOffLocks;
 use super::old_server::{QUIET_FOR, shown};
 use super::report::{ImportOutcome, ImportReport};
@@ -140,7 +140,7 @@ fn open_when_unused(run: &ImportRun<'_>) -> Result<(), Failure> {
 fn clients_that_stay(run: &ImportRun<'_>) -> Result<Vec<String>, Failure> {
     let began = now();
     loop {
-        let Some(body) = run.steps.arrivals()? else { return Ok(vec![OLD_NODES.to_owned()]) };
+        let body = run.steps.arrivals()?;
         let longest_pause = body.nodes.iter().map(|node| node.longest_pause_ms).max().unwrap_or(0);
         let by_rhythm = Duration::from_millis(2 * longest_pause).clamp(QUIET_FOR, QUIET_FOR_MAX);
         let quiet_for = run.args.quiet_for.unwrap_or(by_rhythm);
@@ -170,8 +170,7 @@ fn remaining_clients(body: &ArrivalsBody, quiet_for: Duration) -> Vec<String> {
                 .map(|client| format!("the client {client} is still connected to node {id}")),
         );
     }
-    let silent =
-        |id| format!("node {id} doesn't answer, or runs an older release, so its clients aren't known");
+    let silent = |id| format!("node {id} doesn't answer, so its clients aren't known");
     seen.extend(body.silent_nodes.iter().map(silent));
     seen
 }

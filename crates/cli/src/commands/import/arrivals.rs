@@ -16,8 +16,6 @@ use std::process::ExitStatus;
 use std::time::Duration;
 use tokio::time::Instant;
 
-pub(super) const OLD_NODES: &str =
-    "the cluster's leader runs a release that can't tell which clients come to it: upgrade the nodes";
 /// The shortest wait for programs, and the longest for a probe.
 pub(super) const ARRIVE_WITHIN: Duration = Duration::from_secs(10);
 /// How long after the first arrival other programs get to show that they are refused.
@@ -66,7 +64,7 @@ pub(super) fn probe_once(run: &ImportRun<'_>) -> Result<Option<ProbeEnd>, Failur
     let (began, mut probe) = (now(), RunningProbe::start(command, &run.progress)?);
     loop {
         std::thread::sleep(LOOK_EVERY);
-        let (status, body) = (probe.status(), run.steps.arrivals()?.unwrap_or_default());
+        let (status, body) = (probe.status(), run.steps.arrivals()?);
         return Ok(Some(match status {
             _ if accepted_since(&body, began).next().is_some() => ProbeEnd::Arrived,
             Some(status) if status.success() => ProbeEnd::Succeeded,
@@ -92,9 +90,7 @@ impl NewWay<'_> {
     pub(super) fn findings(&self, run: &ImportRun<'_>) -> Result<Vec<RiskFinding>, Failure> {
         let (probed_at, probed) = (now(), probe_once(run)?);
         let has_clients = probed.is_some() || !self.awaited.is_empty();
-        let Some(body) = run.steps.arrivals()? else {
-            return Ok(Vec::from_iter(has_clients.then(|| ImportRisk::UnseenClients.seen(OLD_NODES))));
-        };
+        let body = run.steps.arrivals()?;
         let off = body.nodes.iter().filter(|node| !node.serves_protocol).map(|node| {
             let seen =
                 format!("the protocol is off on node {}: add it to that node's --protocols", node.node_id);
@@ -183,7 +179,7 @@ impl<'a> ArrivalCheck<'a> {
 
     /// Asks the nodes once. `None` while more time is needed; no findings if the new way works.
     pub(super) fn look(&mut self) -> Result<Option<Vec<RiskFinding>>, Failure> {
-        let body = self.run.steps.arrivals()?.unwrap_or_default();
+        let body = self.run.steps.arrivals()?;
         let counts = !self.run.args.risks.has(ImportRisk::RefusedClients);
         let refusals: Vec<_> = refused_since(&body, self.counts_from).filter(|_| counts).collect();
         self.refused_since = self.refused_since.or(Some(now())).filter(|_| !refusals.is_empty());
@@ -263,7 +259,7 @@ impl<'a> ArrivalCheck<'a> {
             None => {}
         }
         for node in &body.silent_nodes {
-            seen += &format!("; node {node} doesn't answer, or runs an older release");
+            seen += &format!("; node {node} doesn't answer");
         }
         seen
     }

@@ -130,15 +130,12 @@ impl CutOver<'_> {
         let mut findings = used.findings;
         findings.extend(self.other_use()?.into_iter().chain(known));
         if self.is_resumed {
-            let memos = steps
-                .arrivals()?
-                .map(|body| body.nodes.into_iter().map(|node| node.memo).collect::<Vec<_>>());
-            let is_unobserved =
-                memos.as_ref().is_none_or(|memos| memos.iter().any(|memo| memo.keeps_sessions));
+            let memos: Vec<_> = steps.arrivals()?.nodes.into_iter().map(|node| node.memo).collect();
+            let is_unobserved = memos.iter().any(|memo| memo.keeps_sessions);
             if is_unobserved && args.system == OldSystem::ZooKeeper {
                 findings.push(ImportRisk::LostLocks.seen(UNOBSERVED_SWITCH));
             }
-            self.awaited.extend(memos.into_iter().flatten().flat_map(|memo| memo.awaited_prefixes));
+            self.awaited.extend(memos.into_iter().flat_map(|memo| memo.awaited_prefixes));
         }
         findings
             .extend(NewWay { awaited: &self.awaited, has_old_tls, began: self.began }.findings(self.run)?);

@@ -5,7 +5,6 @@ use super::old_server::OldContents;
 use crate::commands::token_floor;
 use crate::exit::Failure;
 use crate::output::Output;
-use kunci_api::wire::Code;
 use kunci_api::wire::import::{
     ArrivalsBody, ArrivalsRequest, EarlierImport, ImportBody, ImportItem, ImportMemo, ImportPhase,
     ImportRequest, ImportStep,
@@ -76,14 +75,14 @@ impl ImportSteps {
         self.post(&ImportRequest { step: ImportStep::Begin, again: false, ..self.check.clone() })
     }
 
-    /// What the nodes have seen of the clients; `None` from a release that doesn't tell.
-    pub(super) fn arrivals(&self) -> Result<Option<ArrivalsBody>, Failure> {
+    /// What the nodes have seen of the clients.
+    pub(super) fn arrivals(&self) -> Result<ArrivalsBody, Failure> {
         self.survey(None)
     }
 
     pub(super) fn survey_of_nodes(&self) -> Result<ImportHistory, Failure> {
         let mut history = ImportHistory::default();
-        for node in self.arrivals()?.unwrap_or_default().nodes {
+        for node in self.arrivals()?.nodes {
             if !node.memo.old_server.is_empty() {
                 history.memo = node.memo;
             }
@@ -105,16 +104,10 @@ impl ImportSteps {
         self.survey(Some(memo)).map(drop)
     }
 
-    fn survey(&self, memo: Option<ImportMemo>) -> Result<Option<ArrivalsBody>, Failure> {
+    fn survey(&self, memo: Option<ImportMemo>) -> Result<ArrivalsBody, Failure> {
         let request =
             ArrivalsRequest { system: self.check.system, prefixes: self.check.prefixes.clone(), memo };
-        match Handle::current()
-            .block_on(self.calls.post("/cluster/import/arrivals", &request))
-            .map_err(Failure::from)
-        {
-            Err(failure) if failure.code == Some(Code::NotFound) => Ok(None),
-            answer => answer.map(Some),
-        }
+        Ok(Handle::current().block_on(self.calls.post("/cluster/import/arrivals", &request))?)
     }
 
     pub(super) fn abort(&self) -> Result<ImportBody, Failure> {

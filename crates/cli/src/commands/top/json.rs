@@ -153,9 +153,7 @@ pub(super) fn screen(model: &Model, now: Moment) -> impl Serialize {
             term: totals.term,
             waiting: totals.waiting,
         },
-        verdict: model.judging(now).and_then(|cluster| {
-            cluster.verdict.as_ref().filter(|verdict| cluster.is_verdict_sent || !verdict.granting)
-        }),
+        verdict: model.judging(now).map(|cluster| &cluster.verdict),
     }
 }
 

@@ -291,7 +291,7 @@ impl Model {
         let leader = self.leader(now);
         self.answering(now).map(|(_, cluster)| cluster).max_by_key(|cluster| {
             let leads = leader.is_some() && cluster.node_id == leader;
-            (cluster.leader == leader, cluster.id.is_some(), cluster.is_verdict_sent, leads)
+            (cluster.leader == leader, cluster.id.is_some(), leads)
         })
     }
 

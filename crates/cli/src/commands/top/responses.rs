@@ -18,7 +18,7 @@ const WARNINGS_MAX: usize = 32;
 const WAITERS_MAX: usize = 1_024;
 
 /// A cluster as one of its nodes sees it.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct Cluster {
     pub(super) id: Option<String>,
     /// Its replication mode.
@@ -29,9 +29,7 @@ pub(super) struct Cluster {
     pub(super) leader: Option<u64>,
     pub(super) members: Vec<Member>,
     /// Whether locks are granted, and the warnings for operators.
-    pub(super) verdict: Option<VerdictBody>,
-    /// False if the verdict was derived from the answer of an earlier release, which doesn't show every reason.
-    pub(super) is_verdict_sent: bool,
+    pub(super) verdict: VerdictBody,
     /// The revision of its state.
     pub(super) revision: u64,
 }
@@ -140,7 +138,7 @@ fn cleaned(text: Option<&String>) -> Option<String> {
 
 impl From<ClusterBody> for Cluster {
     fn from(body: ClusterBody) -> Self {
-        let mut verdict = body.verdict();
+        let mut verdict = body.verdict;
         for notices in [&mut verdict.reasons, &mut verdict.warnings] {
             notices.truncate(WARNINGS_MAX);
             notices.iter_mut().for_each(|notice| notice.message = clean(&notice.message));
@@ -151,8 +149,7 @@ impl From<ClusterBody> for Cluster {
             node_id: body.node_id,
             leader: body.leader,
             members: body.nodes.into_iter().take(MEMBERS_MAX).map(Member::from).collect(),
-            verdict: Some(verdict),
-            is_verdict_sent: body.verdict.is_some(),
+            verdict,
             revision: body.revision,
         }
     }

@@ -8,7 +8,7 @@ use kunci_api::wire::{ClusterBody, ListedBody, NodeBody};
 use std::collections::BTreeSet;
 
 /// The status and the metrics of a node that has run for 30 hours, and is just within every limit.
-const SOUND: &str = r#"{"clusterId":"c","leader":1,"nodeId":1,"warnings":[],"revision":1,"clusterTimeMs":1,
+const SOUND: &str = r#"{"clusterId":"c","agreement":"quorum","leader":1,"nodeId":1,"warnings":[],"revision":1,"clusterTimeMs":1,
 "verdict":{"reasons":[],"granting":true,"warnings":[ ]},
 "nodes":[{"id":1,"role":"leader","peer":"p","address":"a","priority":0,"tls":true,"mustProve":true,"healthy":true,"appliedIndex":6000}],
 "recent":{"errors":[],"leaderChanges":3,"renewRequests":100,"renewRequestsFailed":5,"renewals":200,"renewalsLost":10,"expiries":0,
@@ -109,15 +109,9 @@ fn every_reason_of_this_release_has_advice_of_its_own() {
 fn a_node_that_is_cut_off_does_not_speak_for_a_cluster_that_grants() {
     let sound = observed(SOUND);
     let mut asked = ClusterBody { leader: None, ..sound.status.clone().without_own_state() };
-    asked.verdict = Some(VerdictBody::new(vec![VerdictReason::NoQuorum.notice("why")], Vec::new()));
+    asked.verdict = VerdictBody::new(vec![VerdictReason::NoQuorum.notice("why")], Vec::new());
     let recent = Some(kunci_api::wire::RecentBody::default());
-    let leader = ObservedNode {
-        id: 1,
-        view: Some(sound.status),
-        verdict: Some(sound.verdict),
-        recent,
-        ..ObservedNode::default()
-    };
+    let leader = ObservedNode { id: 1, view: Some(sound.status), recent, ..ObservedNode::default() };
 
     let found = findings(&ObservedCluster::new(asked, vec![leader], Ok(Default::default())), Depth::Faults);
 

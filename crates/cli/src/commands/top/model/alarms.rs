@@ -21,8 +21,7 @@ pub(super) fn of(model: &Model, now: Moment) -> Vec<String> {
     if has_asked && answering == 0 {
         alarms.push("NO NODE ANSWERS: what is shown is old".to_owned());
     }
-    let reasons =
-        model.judging(now).and_then(|cluster| cluster.verdict.as_ref()).map(|verdict| &verdict.reasons);
+    let reasons = model.judging(now).map(|cluster| &cluster.verdict.reasons);
     alarms.extend(reasons.into_iter().flatten().map(of_reason));
     for row in &rows {
         let who = row.id.map_or_else(|| row.address.clone(), |id| format!("node {id} ({})", row.address));
@@ -42,7 +41,7 @@ pub(super) fn of(model: &Model, now: Moment) -> Vec<String> {
         let ago = shown(now.since(change.at));
         alarms.push(format!("node {} leads since {ago} ago; before it node {}", change.to, change.from));
     }
-    let warnings = model.view(now).and_then(|view| view.verdict.as_ref()).map(|verdict| &verdict.warnings);
+    let warnings = model.view(now).map(|view| &view.verdict.warnings);
     alarms.extend(warnings.into_iter().flatten().map(|warning| warning.message.clone()));
     alarms.extend(model.closures.value.iter().map(|closure| clean(&kinds::closure(closure))));
     alarms

@@ -24,11 +24,10 @@ pub(in crate::commands::top) fn said_by(id: u64, leader: u64) -> Cluster {
         node_id: Some(id),
         leader: Some(leader).filter(|leader| *leader > 0),
         members: (1..=3).map(member).collect(),
-        verdict: Some(VerdictBody::new(
+        verdict: VerdictBody::new(
             Vec::from_iter((leader == 0).then(|| VerdictReason::NoLeader.notice("why"))),
             Vec::new(),
-        )),
-        is_verdict_sent: true,
+        ),
         revision: 7,
     }
 }
@@ -239,8 +238,12 @@ fn a_node_of_no_cluster_is_told_apart_from_one_without_a_leader() {
     let mut model = Model::new(&["http://n1:7400".to_owned()], "", Duration::from_secs(1));
     let new = Cluster {
         members: vec![Member { role: "new".to_owned(), ..Member::default() }],
-        verdict: Some(VerdictBody::without_cluster()),
-        ..Cluster::default()
+        verdict: VerdictBody::without_cluster(),
+        id: None,
+        replication: "quorum".to_owned(),
+        node_id: None,
+        leader: None,
+        revision: 0,
     };
     model.take(
         at(0),
