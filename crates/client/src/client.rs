@@ -6,13 +6,10 @@ pub(crate) mod election;
 
 use crate::context::ClientContext;
 use crate::error::Error;
-use crate::links::Links;
 use crate::lock::options::{AskedNames, LockRequest};
 use crate::protocol::request::Request;
 use crate::protocol::response::Decision;
 use crate::protocol::status::Status;
-use crate::retry::fixed::send_briefly;
-use crate::retry::route::OneCell;
 use crate::session::AskOwner as _;
 use builder::ClientBuilder;
 use election::Election;
@@ -131,7 +128,7 @@ impl Client {
     /// [`Invalid`](crate::ErrorKind::Invalid) if the name is invalid, and the [common
     /// errors](crate::Error#common-errors). The request is repeated for 5 s at most.
     pub async fn status(&self, resource: impl AsRef<str>) -> Result<Status, Error> {
-        Status::read(status_over(&self.context, None, resource.as_ref()).await?)
+        Status::read(ask_status(&self.context, resource.as_ref()).await?)
     }
 
     /// The [metadata](LockRequest::metadata) of a resource's oldest lease; `None` if it is free, or the lease has none.
@@ -147,9 +144,7 @@ impl Client {
     /// # Errors
     /// As [`Client::status`].
     pub async fn metadata(&self, resource: impl AsRef<str>) -> Result<Option<String>, Error> {
-        // Older nodes send metadata only over HTTP.
-        let links = (!self.context.cells.home.links.reach_cell()).then_some(&self.context.http);
-        Ok(status_over(&self.context, links, resource.as_ref()).await?.metadata)
+        Ok(ask_status(&self.context, resource.as_ref()).await?.metadata)
     }
 
     /// The id of the cluster that was connected last. It changes when another cluster answers under the same addresses.
@@ -181,18 +176,10 @@ impl Client {
     }
 }
 
-/// Asks over `links`, or without them the cell that owns the resource.
-async fn status_over(
-    context: &ClientContext,
-    links: Option<&Links>,
-    resource: &str,
-) -> Result<ListedBody, Error> {
+/// Asks the cell that owns the resource.
+async fn ask_status(context: &ClientContext, resource: &str) -> Result<ListedBody, Error> {
     let request = Request::Status { resource: ResourceName::parse(resource).map_err(Error::invalid)? };
-    let decided = match links {
-        Some(links) => send_briefly(&mut OneCell(links), &request).await,
-        None => context.cells.ask_owner(&request).await,
-    };
-    decided?.expect(|decision| match decision {
+    context.cells.ask_owner(&request).await?.expect(|decision| match decision {
         Decision::Status(body) => Some(body.status),
         _ => None,
     })

@@ -43,8 +43,7 @@ pub(crate) struct ClientContext {
 impl ClientContext {
     /// The connections that can carry a request to this cell.
     pub(crate) fn links_for<'a>(&'a self, cell: &'a CellClient, request: &Request) -> &'a Links {
-        let fits = request.fits_a_line() || (cell.links.reach_cell() && request.fits_a_line_to_cell());
-        if fits { &cell.links } else { &self.http }
+        if request.fits_a_line() { &cell.links } else { &self.http }
     }
 
     /// Begins to time a lock, if there are hooks to report to.

@@ -212,11 +212,6 @@ impl Links {
         u32::try_from(self.0.all().iter().filter(|link| link.takes_requests()).count()).unwrap_or(u32::MAX)
     }
 
-    /// Whether a connection is up to a node whose protocol version has no sessions.
-    pub(crate) fn reach_older_node(&self) -> bool {
-        self.0.all().iter().any(|link| link.reaches_older_node())
-    }
-
     /// Leases that servers reported as ended without being asked. Only the first receiver gets them.
     pub(crate) fn subscribe_to_ends(&self) -> mpsc::Receiver<LeaseEnded> {
         self.0.cluster_view.subscribe_to_ends()

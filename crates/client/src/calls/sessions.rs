@@ -15,8 +15,7 @@ impl Calls {
     /// Ends the sessions that were begun with this guard, in all cells. Call it only when all their processes have exited.
     ///
     /// # Errors
-    /// [`Invalid`](crate::ErrorKind::Invalid) or [`Refused`](crate::ErrorKind::Refused) if the node has no sessions,
-    /// and the [common errors](crate::Error#common-errors).
+    /// The server's refusal, and the [common errors](crate::Error#common-errors).
     pub async fn end_guarded(&self, guard: &SessionSecret) -> Result<GuardEndedBody, Error> {
         let body = |decision: Decision| match decision.of_session()? {
             SessionBody::GuardEnded(body) => Some(body),

@@ -135,8 +135,7 @@ impl ClientBuilder {
     /// Keeps all locks of one TTL in a session, with one request in each renewal interval however many they are. They then
     /// turn uncertain and lost together. The default is on under `kunci guard`, and otherwise off.
     ///
-    /// A lock with a [request id](crate::LockRequest::request_id) of your own and an adopted lock are still renewed singly. So is
-    /// every lock on a cluster without sessions.
+    /// A lock with a [request id](crate::LockRequest::request_id) of your own and an adopted lock are still renewed singly.
     pub fn sessions(mut self, is_on: bool) -> Self {
         self.sessions = if is_on { SessionMode::On } else { SessionMode::Off };
         self

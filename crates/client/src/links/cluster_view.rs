@@ -25,7 +25,6 @@ pub(super) struct Welcome {
     pub(super) cluster: Option<String>,
     pub(super) federation: Option<String>,
     pub(super) leader: Option<String>,
-    pub(super) version: u32,
     /// The members, if their list came in the same read.
     pub(super) members: Option<Vec<String>>,
     /// The leader that came with that list.

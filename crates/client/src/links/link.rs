@@ -91,10 +91,6 @@ impl Link {
         self.health() == Health::Up || !(self.is_discovered() || self.status.is_of_other_cell())
     }
 
-    pub(super) fn reaches_older_node(&self) -> bool {
-        self.status.is_older() && self.health() == Health::Up
-    }
-
     /// Ends the pause before the next connect, as a request would.
     pub(super) fn connect_soon(&self) {
         self.status.wanted.notify_waiters();

@@ -1,7 +1,6 @@
 //! The health of a link, which its task and its callers both read and change.
 
 use super::choice::Health;
-use kunci_api::wire::native::VERSION_WITH_SESSIONS;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -34,8 +33,6 @@ pub(super) struct LinkStatus {
     is_discovered: AtomicBool,
     /// Whether the last welcome came from another cell of the federation.
     is_of_other_cell: AtomicBool,
-    /// Whether the last welcome named a protocol version without sessions.
-    is_older: AtomicBool,
     /// Notified to end the pause before the next connect.
     pub(super) wanted: Notify,
 }
@@ -51,7 +48,6 @@ impl LinkStatus {
             why: Mutex::new(None),
             is_discovered: AtomicBool::new(source == Source::Discovered),
             is_of_other_cell: AtomicBool::new(false),
-            is_older: AtomicBool::new(false),
             wanted: Notify::new(),
         }
     }
@@ -83,16 +79,6 @@ impl LinkStatus {
 
     pub(super) fn set_of_other_cell(&self, is_of_other_cell: bool) {
         self.is_of_other_cell.store(is_of_other_cell, Ordering::Relaxed);
-    }
-
-    /// Whether the last welcome named a protocol version without sessions.
-    pub(super) fn is_older(&self) -> bool {
-        self.is_older.load(Ordering::Relaxed)
-    }
-
-    /// Records the protocol version that a welcome named.
-    pub(super) fn record_version(&self, version: u32) {
-        self.is_older.store(version < VERSION_WITH_SESSIONS, Ordering::Relaxed);
     }
 
     pub(super) fn is_down(&self) -> bool {

@@ -249,14 +249,13 @@ impl<'a> AcquireLoop<'a> {
         let Some(sessions) = &cell.sessions else { return Ok(None) };
         let session = match self.plan {
             SessionPlan::Outside => return Ok(None),
-            SessionPlan::Common if cell.links.reach_older_node() => return Ok(None),
             SessionPlan::Common => {
                 let timing = self.wanted.timing;
                 let begin =
                     || begin_session::begin_common(self.context.clone(), cell.clone(), timing).boxed();
                 match sessions.choose(timing, self.asked_at, begin) {
-                    SessionChoice::Made(session) => return Ok(session),
-                    SessionChoice::After(beginning) => beginning.await?.map(|session| session.enter()),
+                    SessionChoice::Made(session) => return Ok(Some(session)),
+                    SessionChoice::After(beginning) => Some(beginning.await?.enter()),
                 }
             }
             SessionPlan::Own(timing) => Box::pin(self.own_session(cell, request_id, timing)).await?,

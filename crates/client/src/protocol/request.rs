@@ -109,20 +109,17 @@ impl Request {
         matches!(self, Self::Acquire(..)) || self.begins_session()
     }
 
-    /// Whether the native protocol can carry it. Older nodes take metadata only over HTTP.
+    /// Whether the native protocol can carry it. An acquire goes over HTTP if its line is too long with its metadata.
     pub(crate) fn fits_a_line(&self) -> bool {
         match self {
-            Self::Acquire(acquire, _) => acquire.metadata.is_none(),
+            Self::Acquire(acquire, _) => {
+                acquire.metadata.is_none() || self.line_bytes().is_some_and(|bytes| bytes <= LINE_BYTES_MAX)
+            }
             Self::Renew(renewed) => matches!(renewed.proof, Proof::LeaseId(_)),
             Self::Release { .. } | Self::Transfer(_) | Self::Cancel { .. } | Self::Status { .. } => true,
             Self::Session(_) => true,
             Self::Call(_) => false,
         }
-    }
-
-    /// Whether the native protocol can carry it to a cell, all of whose nodes take metadata.
-    pub(crate) fn fits_a_line_to_cell(&self) -> bool {
-        self.line_bytes().is_some_and(|bytes| bytes <= LINE_BYTES_MAX)
     }
 
     fn line_bytes(&self) -> Option<usize> {

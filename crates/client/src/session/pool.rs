@@ -1,6 +1,6 @@
 //! Finds the session for an acquire: a client has one for each cell, TTL and renewal interval in use.
 //!
-//! The first acquire that needs a session begins it. On a cluster without sessions, leases are renewed singly.
+//! The first acquire that needs a session begins it.
 
 use crate::error::Error;
 use crate::lease::timing::Timing;
@@ -13,11 +13,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// How long no session is begun after a cluster has answered that it has none.
-const ASK_AGAIN_AFTER: Duration = Duration::from_secs(60);
-
-/// A begin that is under way. Its result is `None` if the cluster has no sessions.
-type Beginning = BoxFuture<'static, Result<Option<Arc<Session>>, Error>>;
+/// A begin that is under way.
+type Beginning = BoxFuture<'static, Result<Arc<Session>, Error>>;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SessionMode {
@@ -31,16 +28,11 @@ pub(crate) enum SessionMode {
 pub(crate) struct Sessions {
     /// The guard of this process's guardian.
     pub(crate) guard: Option<SessionSecret>,
-    known: Mutex<KnownSessions>,
+    slots: Mutex<Slots>,
 }
 
-#[derive(Debug, Default)]
-struct KnownSessions {
-    /// The newest session for each TTL and renewal interval.
-    slots: BTreeMap<(Duration, Duration), Slot>,
-    /// No session is begun before this time.
-    not_before: Moment,
-}
+/// The newest session for each TTL and renewal interval.
+type Slots = BTreeMap<(Duration, Duration), Slot>;
 
 #[derive(Debug)]
 enum Slot {
@@ -51,8 +43,8 @@ enum Slot {
 
 /// Where an acquire goes.
 pub(crate) enum SessionChoice {
-    /// Into this session, or outside any.
-    Made(Option<SessionUse>),
+    /// Into this session.
+    Made(SessionUse),
     /// It has to wait for this begin.
     After(Shared<Beginning>),
 }
@@ -65,15 +57,15 @@ impl Sessions {
             SessionMode::Off => return None,
             SessionMode::OnlyIfGuarded => Some(guard::inherited()?),
         };
-        Some(Self { guard, known: Mutex::default() })
+        Some(Self { guard, slots: Mutex::default() })
     }
 
     pub(crate) fn for_other_cell(&self) -> Self {
-        Self { guard: self.guard, known: Mutex::default() }
+        Self { guard: self.guard, slots: Mutex::default() }
     }
 
-    fn known(&self) -> MutexGuard<'_, KnownSessions> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn slots(&self) -> MutexGuard<'_, Slots> {
+        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Chooses the session for an acquire with this timing. If there is none yet, `begin` starts one.
@@ -83,20 +75,20 @@ impl Sessions {
         now: Moment,
         begin: impl FnOnce() -> Beginning,
     ) -> SessionChoice {
-        let (mut known, place) = (self.known(), (timing.ttl, timing.renew_every));
-        let found = known.slots.get(&place).and_then(|slot| match slot {
-            Slot::Begun(session) => session.enter_if_open(now).map(|used| SessionChoice::Made(Some(used))),
+        let (mut slots, place) = (self.slots(), (timing.ttl, timing.renew_every));
+        let found = slots.get(&place).and_then(|slot| match slot {
+            Slot::Begun(session) => session.enter_if_open(now).map(SessionChoice::Made),
             Slot::Beginning(beginning) => beginning.upgrade().map(SessionChoice::After),
         });
         if let Some(choice) = found {
             return choice;
         }
-        known.slots.retain(|_, slot| match slot {
+        slots.retain(|_, slot| match slot {
             Slot::Begun(session) => !session.over.is_cancelled(),
             Slot::Beginning(beginning) => beginning.upgrade().is_some(),
         });
         let beginning = begin().shared();
-        known.slots.extend(beginning.downgrade().map(|weak| (place, Slot::Beginning(weak))));
+        slots.extend(beginning.downgrade().map(|weak| (place, Slot::Beginning(weak))));
         SessionChoice::After(beginning)
     }
 
@@ -104,17 +96,8 @@ impl Sessions {
     pub(crate) fn record_begin(&self, timing: Timing, begun: Option<Arc<Session>>) {
         let place = (timing.ttl, timing.renew_every);
         match begun {
-            Some(session) => self.known().slots.insert(place, Slot::Begun(session)),
-            None => self.known().slots.remove(&place),
+            Some(session) => self.slots().insert(place, Slot::Begun(session)),
+            None => self.slots().remove(&place),
         };
-    }
-
-    /// Notes that the cluster has no sessions, so that it isn't asked again soon.
-    pub(crate) fn record_unsupported(&self, now: Moment) {
-        self.known().not_before = now.plus(ASK_AGAIN_AFTER);
-    }
-
-    pub(crate) fn may_begin(&self, now: Moment) -> bool {
-        now >= self.known().not_before
     }
 }

@@ -50,13 +50,16 @@ fn over_http_a_lock_of_another_cell_than_the_sessions_is_a_single_lease() {
     });
 }
 
-/// Before its first welcome a client doesn't know of cells, and sends metadata over HTTP.
+/// An acquire whose names and metadata are too long for a line goes over HTTP, where the root forwards it.
 #[test]
 fn a_forwarded_acquire_is_released_and_cancelled_in_its_own_cell() {
     with_two_cells(async |root| {
         let [first, second] = [(); 2].map(|()| Client::builder().build([&root]).unwrap());
-        let lock = first.lock("eu/r").ttl(TTL).metadata("first").acquire().await.unwrap();
-        let _waiting = tokio::spawn(second.lock("eu/r").metadata("second").acquire());
+        let long_names = (0..4).map(|number| format!("eu/{}{number}", "é".repeat(120)));
+        let names: Vec<String> = long_names.chain(["eu/r".to_owned()]).collect();
+        let ask = |client: &Client| client.locks(names.clone()).ttl(TTL).metadata("m".repeat(1_024));
+        let lock = ask(&first).acquire().await.unwrap();
+        let _waiting = tokio::spawn(ask(&second).acquire());
         until("it waits", async || first.queue("eu/r").await.unwrap().len() == 1).await;
         second.close().await;
         assert!(first.history("eu/r").await.unwrap().iter().any(|event| event.kind == "cancelled"));

@@ -18,7 +18,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, split};
 impl Welcome {
     fn read(said: &native::Welcome, federation: Option<String>) -> Self {
         let (cluster, leader) = (said.cluster.clone(), said.leader.clone());
-        Self { cluster, federation, leader, version: said.version, members: None, announced: None }
+        Self { cluster, federation, leader, members: None, announced: None }
     }
 }
 

@@ -142,7 +142,6 @@ impl LinkTask {
         self.cluster_view.forget_term(self.id);
         if let Some(mut welcome) = welcome {
             let announced = welcome.announced.take();
-            self.status.record_version(welcome.version);
             let welcomed = self.cluster_view.record_welcome(&self.address, self.status.source(), welcome);
             self.status.set_of_other_cell(self.cluster_view.is_of_other_cell(&self.address));
             welcomed?;

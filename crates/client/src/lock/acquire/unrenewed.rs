@@ -99,14 +99,12 @@ impl AcquireLoop<'_> {
             .chain_update(request_id.as_str())
             .finalize();
         let secret = SessionSecret::from_bytes(std::array::from_fn(|at| hash[at]));
-        let session = begin_session::begin(self.context, cell, secret, owner, timing)
-            .await?
-            .map(|session| session.enter());
+        let session = begin_session::begin(self.context, cell, secret, owner, timing).await?.enter();
         // Another process may have a lease in the session of a chosen request id, so this one never ends it.
-        if let Some(session) = session.as_ref().filter(|_| self.wanted.request_id.is_some()) {
+        if self.wanted.request_id.is_some() {
             session.leave();
         }
-        Ok(session)
+        Ok(Some(session))
     }
 
     /// After a wait, a lease has only the time that is left of its session's last keep. This keeps the session once more, and
