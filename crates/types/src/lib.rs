@@ -10,6 +10,7 @@ extern crate alloc;
 
 mod access;
 mod caller;
+mod closure;
 mod host;
 mod ids;
 mod key;
@@ -32,6 +33,7 @@ pub use access::{
     CallerName, Credentials, Identity, RoleName, ShownToken,
 };
 pub use caller::{AccessTokenKind, AccessTokenRecord, CallerLimits, CallerRecord};
+pub use closure::{CLOSED_RANGE_ID, RESTORE_CLOSURE};
 pub use host::{host_of, is_this_machine};
 pub use ids::{Attempt, Caller, ClosureId, LeaseId, Owner, Reason, RequestId};
 pub use key::{KeyValue, SessionId, ValueForm};

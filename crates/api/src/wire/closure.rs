@@ -5,7 +5,7 @@ use crate::wire::access::{access_scope, prefix_or_resource};
 use crate::wire::invalid::Invalid;
 use crate::wire::number::{if_there, whole_if_there};
 use crate::wire::request::at;
-use kunci_types::{CloseFor, ClosureId, Reason, ResourceScope};
+use kunci_types::{CloseFor, ClosureId, RESTORE_CLOSURE, Reason, ResourceScope};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -97,6 +97,13 @@ pub struct ClosureBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub remaining_ms: Option<u64>,
+}
+
+impl ClosureBody {
+    /// Whether a restore has made it, for all resources or for one that was held in the backup.
+    pub fn is_of_restore(&self) -> bool {
+        self.id == RESTORE_CLOSURE
+    }
 }
 
 /// The closures that the caller may read.

@@ -11,6 +11,7 @@ use futures::future::join_all;
 use kunci_api::wire::{ClosureBody, ClosuresBody, Code};
 use kunci_client::Error;
 use kunci_client::unstable::wire::Calls;
+use kunci_types::CLOSED_RANGE_ID;
 use serde_json::{Value, json};
 
 /// `kunci closures`.
@@ -75,7 +76,7 @@ impl AllClosures {
 /// A restore closes all names of its cell, or the ranges whose holders it can't know. Every other closure is the root's, and all
 /// cells have it.
 pub(super) fn is_of_one_cell(closure: &ClosureBody) -> bool {
-    closure.id == "restored" || closure.id.starts_with("closed-range:")
+    closure.is_of_restore() || closure.id.starts_with(CLOSED_RANGE_ID)
 }
 
 /// Lists the closures that the caller may read.

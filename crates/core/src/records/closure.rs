@@ -2,11 +2,11 @@
 
 use kunci_types::{ClosureId, ClusterTime, Reason, ResourceScope};
 
+pub use kunci_types::RESTORE_CLOSURE;
+
 /// The most closures in force at one time. Every grant looks at all of them.
 pub const CLOSURES_MAX: usize = 64;
-/// The id of the closure over all resources with which a restored cluster begins.
-pub const RESTORE_CLOSURE: &str = "restored";
-/// The reason of that closure in a cell that replaces one without a backup. It then has no end.
+/// The reason of the [`RESTORE_CLOSURE`] in a cell that replaces one without a backup. It then has no end.
 pub const WITHOUT_BACKUP: &str = "this cell replaces one that was lost without a backup";
 
 /// A closure, as shown to readers and to refused clients.

@@ -7,13 +7,13 @@ use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use kunci_types::{ClosureId, Reason, ResourceName, ResourceScope, Revision, SlotRange};
 
+pub use kunci_types::CLOSED_RANGE_ID;
+
 /// How many revisions a lost cell without a backup is taken to be ahead of the others at most. A cell at its top speed needs weeks
 /// for them, and the skips for all 63 cells that can be lost leave most revisions unused.
 pub const LOST_REVISIONS: u64 = 1 << 43;
 /// A cell raises its revision to that of another cell which is this far ahead, so that [`LOST_REVISIONS`] is enough.
 pub const REVISION_LAG_MAX: u64 = LOST_REVISIONS / 4;
-/// The id of a closed range is this text, the name of its cell, a colon and a revision.
-pub const CLOSED_RANGE_ID: &str = "closed-range:";
 /// How many runs of slots the reason of a closed range names.
 const RUNS_NAMED_MAX: usize = 3;
 

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 /// How names whose history is lost are opened.
 pub(crate) fn open_advice(closure: &ClosureBody) -> &'static str {
-    if closure.id == "restored" {
+    if closure.is_of_restore() {
         return "stop the programs that use this cell's names, since they may still hold locks; then run `kunci open --all`, and set \
                 each counter above its last value before you start them again";
     }

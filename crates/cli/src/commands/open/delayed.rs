@@ -39,7 +39,7 @@ pub(super) fn held_in_backup(names: &[String]) -> Option<String> {
 }
 
 fn is_closed_by_restore(lock: &ListedBody) -> bool {
-    lock.closure.as_ref().is_some_and(|closure| closure.id == "restored")
+    lock.closure.as_deref().is_some_and(ClosureBody::is_of_restore)
 }
 
 impl DelayedNames {
@@ -74,9 +74,9 @@ impl DelayedNames {
 
     /// Opens those that were held in a restored backup, and returns their names.
     pub(super) async fn open_restored(&mut self, calls: &Calls) -> Result<Vec<String>, Error> {
-        let is_of_restore = |closure: &ClosureBody| closure.id == "restored" && closure.resource.is_some();
+        let was_held = |closure: &ClosureBody| closure.is_of_restore() && closure.resource.is_some();
         let restored =
-            self.still_delayed.extract_if(.., |lock| lock.closure.as_deref().is_some_and(is_of_restore));
+            self.still_delayed.extract_if(.., |lock| lock.closure.as_deref().is_some_and(was_held));
         let names: Vec<_> = restored.map(|lock| ResourceName::from_log(&lock.resource)).collect();
         for some in names.chunks(CONCURRENT_MAX) {
             try_join_all(some.iter().map(|name| calls.open_resource(name))).await?;
