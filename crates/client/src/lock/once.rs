@@ -85,7 +85,7 @@ impl RunOnce {
         lock: HeldLock,
         result: Result<T, E>,
     ) -> Result<Option<T>, E> {
-        let released = if result.is_ok() {
+        let released = if result.is_ok() && lock.loss().is_none() {
             lock.release_and_stay_closed(self.at_least).await
         } else {
             lock.release().await
