@@ -1,6 +1,6 @@
 //! The types of access control: callers, roles, rules, access tokens and identities.
 
-use crate::name::{InvalidText, check, shown_as_text};
+use crate::name::{InvalidText, check, checked_text, shown_as_text, stored_text};
 use crate::scope::ResourceScope;
 use alloc::borrow::ToOwned;
 use alloc::string::String;
@@ -27,45 +27,10 @@ pub struct Identity(Arc<str>);
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AccessNote(Arc<str>);
 
-macro_rules! access_text {
-    ($name:ident, $what:literal, $bytes_max:literal) => {
-        impl $name {
-            /// The most bytes it may have.
-            pub const BYTES_MAX: usize = $bytes_max;
-
-            /// Wraps a text from the replicated log without checking it. It was checked before it entered the log.
-            pub fn from_log(text: &str) -> Self {
-                Self(text.into())
-            }
-
-            /// The text as it was given.
-            #[inline]
-            pub fn as_str(&self) -> &str {
-                &self.0
-            }
-        }
-    };
-    ($name:ident, $what:literal, $bytes_max:literal, parsed) => {
-        access_text!($name, $what, $bytes_max);
-
-        impl $name {
-            /// Checks and wraps a text.
-            ///
-            /// # Errors
-            ///
-            /// [`InvalidText`] if it is empty or too long, has a control character or white space at an end, or
-            /// isn't in Unicode NFC.
-            pub fn parse(text: &str) -> Result<Self, InvalidText> {
-                check($what, text, Self::BYTES_MAX)?;
-                Ok(Self(text.into()))
-            }
-        }
-    };
-}
-access_text!(CallerName, "caller", 128, parsed);
-access_text!(RoleName, "role", 128, parsed);
-access_text!(AccessNote, "note", 256, parsed);
-access_text!(Identity, "identity", 512);
+checked_text!(CallerName, "caller", 128);
+checked_text!(RoleName, "role", 128);
+checked_text!(AccessNote, "note", 256);
+stored_text!(Identity, 512);
 shown_as_text!(CallerName, RoleName, AccessNote, Identity);
 
 impl Borrow<str> for CallerName {
