@@ -56,7 +56,7 @@ pub struct ClusterPolicy {
     pub keys_without_end: bool,
     /// Whether owner and fencing token may renew and release a lease in place of the lease id; for trusted networks only.
     pub owner_token_proof: bool,
-    /// The most keys without an expiry, from feature level 4 on. A change with `None` leaves this limit as it is.
+    /// The most keys without an expiry. A change with `None` leaves this limit as it is.
     pub keys_without_end_max: Option<u64>,
 }
 
@@ -134,7 +134,7 @@ pub struct InvalidPolicy {
 }
 
 impl ClusterPolicy {
-    /// The policy with which a cluster begins from feature level 7 on. Its lock-delay allows the lease durations of Kubernetes
+    /// The policy with which a new cluster begins. Its lock-delay allows the lease durations of Kubernetes
     /// operators, and its closing time a monthly job. Earlier clusters began with [`ClusterPolicy::default`].
     pub fn of_new_cluster() -> Self {
         Self {

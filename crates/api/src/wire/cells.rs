@@ -106,8 +106,8 @@ pub struct MoveBody {
     /// The name of the target.
     pub to: String,
     /// `copying` before the pause, `draining` while something is held that can't move, `sealed` until the target has taken over,
-    /// or `aborting` until the target has decided about an abort after the seal. Below feature level 7 also `waiting`, for the
-    /// end of the retry window.
+    /// or `aborting` until the target has decided about an abort after the seal. A move in stored data of feature level 6 can also be
+    /// `waiting`, for the end of the retry window.
     pub phase: String,
     /// How many resources keep it draining, counted up to 1,000.
     pub held: u64,
@@ -164,7 +164,7 @@ pub struct MovePreviewsBody {
 pub struct MovePreviewBody {
     /// The name of the source.
     pub from: String,
-    /// False if one of the two cells is below feature level 7. Then nothing is sent, and the move waits until nothing is held.
+    /// Always true: a move takes its locks along.
     pub live: bool,
     /// How many leases and lock-delays it has in these slots.
     pub locks: u64,

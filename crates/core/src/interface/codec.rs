@@ -51,7 +51,7 @@ pub(crate) const SNAPSHOT_FORMAT_WITH_ZNODES: u8 = 8;
 pub(crate) const SNAPSHOT_FORMAT_WITH_LASTING_KEYS: u8 = 7;
 /// The format of other snapshots, once the table has had a native session.
 pub(crate) const SNAPSHOT_FORMAT_WITH_SESSIONS: u8 = 6;
-/// The format of all other snapshots, so that earlier releases read them.
+/// The format of all other snapshots.
 pub(crate) const SNAPSHOT_FORMAT_WITHOUT_SESSIONS: u8 = 5;
 
 impl Entry {

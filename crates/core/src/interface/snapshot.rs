@@ -60,7 +60,7 @@ pub struct Snapshot {
     pub(crate) access: AccessState,
     pub(crate) records: StoredRecords,
     counts: RecordCounts,
-    /// The oldest format that can hold this state, so that earlier releases read it.
+    /// The oldest format that can hold this state. The digest hashes these bytes, so another choice needs a new feature level.
     format: u8,
 }
 

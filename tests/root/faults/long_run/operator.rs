@@ -99,7 +99,7 @@ fn form(experiment: &mut Experiment, cell: CellName) {
         cell,
         &format!("cluster form --access-token-file {cell}/node.token --admin-token-file admin.token"),
     );
-    // Only now faults may strike it. Release 0.2.0 can't finish forming a secured cluster if a node dies while it is added.
+    // Only now faults may strike it.
     experiment.deployment.started.push(cell);
 }
 

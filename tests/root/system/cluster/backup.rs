@@ -85,7 +85,7 @@ fn tokens_grow_across_a_kill_of_a_restored_node_and_across_a_second_restore() {
     };
     let old = single();
     done(&format!("backup save {} --endpoints {}", older.display(), old.http()));
-    // The newer backup's tokens are much higher, as after a restore by release 0.3.0.
+    // The newer backup's tokens are much higher, as after a token floor.
     done(&format!("token-floor {} --endpoints {}", 1_u64 << 41, old.http()));
     let said =
         refused(1, &format!("backup restore {} --data {} --move-old-data", older.display(), data.display()));

@@ -225,7 +225,7 @@ fn report_limits(args: &RestoreArgs, backup: &Backup, restored: &RestoredCluster
     if session_ms > restored.close_for.as_ms() && !backup.stays_closed() {
         output.message(&format!(
             "a session of an etcd or ZooKeeper client in the backup lasts {}, which is longer than the closure: the locks of known \
-             recipes stay closed for so long from feature level 8, but any other lock of that session may get a second holder",
+             recipes stay closed for so long, but any other lock of that session may get a second holder",
             human(session_ms)
         ));
     }

@@ -1,4 +1,4 @@
-//! Forwards one request about keys as a call of its own, and serves it at the leader. Every release knows this form.
+//! Forwards one request about keys as a call of its own, and serves it at the leader.
 
 use crate::http_format::response::HttpRefusal;
 use crate::routing::Routing;
