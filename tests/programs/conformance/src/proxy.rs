@@ -3,14 +3,10 @@
 //! It rewrites redirects and lists of members so that they lead through the proxy again, and never changes the outcome in an answer.
 //! Other protocols than the native one pass byte for byte.
 
-mod older;
 mod traffic;
-
-pub(crate) use older::OlderCluster;
 
 use crate::log::SharedLog;
 use crate::nodes::ADDRESSES;
-use older::RequestFate;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -55,8 +51,6 @@ pub(crate) struct LinkFaults {
     pub(crate) loses_notifications: bool,
     /// Connections of other protocols than the native one are closed at once.
     pub(crate) is_native_only: bool,
-    /// Imitates a cluster without sessions.
-    pub(crate) older: Option<OlderCluster>,
     /// Imitates a newer server: each answer gets an unknown field, and is followed by an unknown line.
     pub(crate) is_newer: bool,
 }
@@ -155,7 +149,7 @@ impl ProxyRoutes {
         let ((from_client, to_client), (from_server, to_server)) = (client.split(), server.split());
         if start[1] == b' ' {
             let (requests, answers) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
-            let refusals = answers.0.downgrade();
+            let repeated = answers.0.downgrade();
             let last_members = watch::Sender::new(String::new());
             let answer = |line: &str| {
                 let timed = self.answer(node, line)?;
@@ -166,8 +160,8 @@ impl ProxyRoutes {
             };
             tokio::select! {
                 biased;
-                () = self.repeat_members(&last_members, &refusals) => {}
-                () = self.one_way(from_client, to_server, requests, |line| self.request(node, line, &refusals)) => {}
+                () = self.repeat_members(&last_members, &repeated) => {}
+                () = self.one_way(from_client, to_server, requests, |line| self.request(node, line)) => {}
                 () = self.one_way(from_server, to_client, answers, answer) => {}
             }
         } else if !self.faults.borrow().is_native_only {
@@ -241,12 +235,7 @@ impl ProxyRoutes {
         tokio::join!(reading, writing);
     }
 
-    fn request(
-        &self,
-        node: usize,
-        line: &str,
-        refusals: &mpsc::WeakUnboundedSender<TimedLine>,
-    ) -> Option<TimedLine> {
+    fn request(&self, node: usize, line: &str) -> Option<TimedLine> {
         self.traffic.send_modify(|traffic| traffic.note_request(line));
         let is_about_lock = !line.starts_with(['H', 'P']);
         let is_stuck = is_about_lock && self.swallows(node, line);
@@ -256,14 +245,7 @@ impl ProxyRoutes {
             return None;
         }
         self.note(node, "is asked", line);
-        let older = self.faults.borrow().older;
-        match older.map_or_else(|| RequestFate::Forward(line.to_owned()), |older| older.treat(line)) {
-            RequestFate::Forward(line) => Some((Instant::now(), line + "\n")),
-            RequestFate::Refuse(line) => {
-                let _ = refusals.upgrade()?.send(self.answer(node, &line)?);
-                None
-            }
-        }
+        Some((Instant::now(), format!("{line}\n")))
     }
 
     /// Notes a request while a node is stuck. Returns whether it goes to that node.

@@ -3,7 +3,7 @@
 use super::ScenarioChecker;
 use super::traffic_steps::request_letter;
 use crate::operator::TOKEN_FILE;
-use crate::proxy::{LinkFaults, OlderCluster};
+use crate::proxy::LinkFaults;
 use crate::script::{ScriptStep, seconds};
 use crate::wait::until_ok;
 use anyhow::{Context, bail, ensure};
@@ -119,16 +119,10 @@ impl ScenarioChecker<'_> {
             ["terms", "repeated"] => self.change(&[], |faults| faults.repeats += 1),
             ["cut"] => self.change(&[], |faults| faults.cuts += 1),
             ["reset", letter] => self.change(&[letter], |faults| faults.resets += 1),
-            ["older", "version", letter] => {
-                self.change(&[letter], |faults| faults.older = Some(OlderCluster::Version))
-            }
-            ["older", "level", letter] => {
-                self.change(&[letter], |faults| faults.older = Some(OlderCluster::Level))
-            }
             ["newer", "version"] => self.change(&[], |faults| faults.is_newer = true),
             ["back"] => self.change(&[], |faults| {
-                let LinkFaults { cuts, resets, drops, older, repeats, .. } = *faults;
-                *faults = LinkFaults { cuts, resets, drops, older, repeats, ..LinkFaults::default() };
+                let LinkFaults { cuts, resets, drops, repeats, .. } = *faults;
+                *faults = LinkFaults { cuts, resets, drops, repeats, ..LinkFaults::default() };
             }),
             ["slow", time, ref letters @ ..] => {
                 let delay = seconds(time)?;
