@@ -27,8 +27,10 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import kunci.client.Client;
+import kunci.client.CursorListing;
 import kunci.client.Election;
 import kunci.client.ErrorKind;
+import kunci.client.Event;
 import kunci.client.HeldLock;
 import kunci.client.Holder;
 import kunci.client.KunciException;
@@ -84,11 +86,24 @@ final class Driver {
   }
 
   static String describe(KunciException e) {
-    return "%s certainty=%s retry=%s %s"
-        .formatted(kind(e), word(e.certainty()), word(e.retry()), e.getMessage());
+    return "%s certainty=%s retry=%s code=%s %s"
+        .formatted(
+            kind(e), word(e.certainty()), word(e.retry()), e.code().orElse("none"), e.getMessage());
+  }
+
+  private static String describe(CursorListing listing) {
+    return listing.locks().size() + " cursor=" + Command.encode(listing.cursor());
+  }
+
+  private static String describe(Event event) {
+    String key = Command.encode(event.resource().orElse(""));
+    return "%s key=%s cursor=%s".formatted(event.kind(), key, Command.encode(event.cursor()));
   }
 
   static String kind(KunciException e) {
+    if (e.isBusy()) {
+      return "refused";
+    }
     return e.kind() == ErrorKind.REFUSED ? e.code().orElseThrow() : word(e.kind());
   }
 
@@ -134,8 +149,9 @@ final class Driver {
               .map(lock -> Command.encode(lock.resource()))
               .reduce((a, b) -> a + "," + b)
               .orElse("none");
-      case "watch" -> after(() -> watch = client.watch(command.text("prefix")), "watching");
-      case "event" -> watch.next().kind();
+      case "listing" -> describe(client.listWithCursor(command.text("prefix")));
+      case "watch" -> after(() -> watch = beginWatch(command), "watching");
+      case "event" -> describe(watch.next());
       case "hooks" -> hooks.toString();
       case "closes" -> after(client::close, "closed");
       case "soak" -> after(() -> Soak.run(command), "done");
@@ -155,9 +171,22 @@ final class Driver {
     command.find("best_effort").map("true"::equals).ifPresent(builder::bestEffort);
     command.find("sessions").map("true"::equals).ifPresent(builder::sessions);
     command.find("discover").map("true"::equals).ifPresent(builder::discover);
+    if (command.has("retry_timeout")) {
+      builder.retryTimeout(command.time("retry_timeout"));
+    }
     client =
         command.has("endpoints") ? builder.connect(command.text("endpoints")) : builder.connect();
     return "connected";
+  }
+
+  private Watch beginWatch(Command command) throws InterruptedException {
+    String prefix = command.text("prefix");
+    if (command.has("cursor")) {
+      return client.watch(prefix, command.text("cursor"));
+    }
+    return command.has("after")
+        ? client.watch(prefix, command.token("after"))
+        : client.watch(prefix);
   }
 
   private LockRequest request(Command command) {
@@ -218,24 +247,33 @@ final class Driver {
   private String work(Command command) throws InterruptedException {
     AtomicBoolean isEntered = new AtomicBoolean();
     try {
-      return request(command)
-          .call(
-              lock -> {
-                isEntered.set(true);
-                Thread.sleep(command.number("time"));
-                if (command.find("fails").isPresent()) {
-                  throw new IOException("the body's own error");
-                }
-                return "finished";
-              });
+      if (command.has("once")) {
+        boolean ran =
+            request(command).runOnce(command.time("once"), lock -> body(command, isEntered));
+        return ran ? "finished" : "skipped";
+      }
+      return request(command).call(lock -> body(command, isEntered));
     } catch (IOException e) {
       return "own_error";
     } catch (KunciException e) {
       if (isEntered.get() && e.kind() != ErrorKind.LOST) {
         throw e;
       }
-      return isEntered.get() ? "stopped" : "not_entered";
+      return isEntered.get() ? "stopped" : "not_entered kind=" + describe(e);
     }
+  }
+
+  private String body(Command command, AtomicBoolean isEntered)
+      throws IOException, InterruptedException {
+    isEntered.set(true);
+    Thread.sleep(command.number("time"));
+    if (command.has("leaps")) {
+      clock.leap(command.time("leaps"));
+    }
+    if (command.has("fails")) {
+      throw new IOException("the body's own error");
+    }
+    return "finished";
   }
 
   private static String crowd(LockRequest request, int count) throws Exception {

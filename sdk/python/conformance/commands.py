@@ -1,16 +1,19 @@
 """The clock, commands and answers that both drivers of contributing/conformance.md share."""
 
+import logging
 import os
 import sys
 import threading
 import time
 from collections.abc import Callable
 from random import Random
-from typing import Any, NoReturn
+from typing import Any, Generic, NoReturn, TypeVar
 from urllib.parse import quote, unquote
 
 from kunci_client import (
     AsyncHeldLock,
+    Busy,
+    Event,
     HeldLock,
     Hooks,
     KunciError,
@@ -19,6 +22,8 @@ from kunci_client import (
     Status,
     Transferred,
 )
+
+Lock = TypeVar("Lock", HeldLock, AsyncHeldLock)
 
 _CLIENT_OPTIONS = {
     "owner": "owner",
@@ -41,6 +46,7 @@ class Command:
         self._raw = dict(field.split("=", 1) for field in fields)
         self.key = unquote(self._raw.get("key", ""))
         self.fails = self._raw.get("fails") == "true"
+        self.is_job = "once" in self._raw
         self.checks = self._raw.get("checks") == "true"
 
     def text(self, name: str) -> str:
@@ -60,7 +66,9 @@ class Command:
 
     def client_options(self) -> dict[str, Any]:
         texts = {to: self.text(name) for name, to in _CLIENT_OPTIONS.items() if name in self._raw}
-        return texts | {name: self._raw[name] == "true" for name in _SWITCHES if name in self._raw}
+        switches = {name: self._raw[name] == "true" for name in _SWITCHES if name in self._raw}
+        times = {name: self.seconds(name) for name in ("retry_timeout",) if name in self._raw}
+        return texts | switches | times
 
     def soak_options(self, owner: str) -> dict[str, Any]:
         return self.client_options() | {"owner": owner}
@@ -81,6 +89,13 @@ class Command:
             options["close_for"] = self.seconds("close")
         return options
 
+    def job_options(self) -> dict[str, Any]:
+        once = {"at_least": self.seconds("once"), "fail_if_busy": "fail_if_busy" in self._raw}
+        return self.options() | once
+
+    def after(self) -> int | str | None:
+        return self.number("after") if "after" in self._raw else self.text_if("cursor")
+
     def transferred(self) -> Transferred:
         return Transferred(
             resources=[self.key],
@@ -91,31 +106,66 @@ class Command:
         )
 
 
-class LeapingClock:
+class BaseDriver(Generic[Lock]):
+    """The state of a driver, and the commands that never wait."""
+
     def __init__(self) -> None:
+        self.locks: dict[str, Lock] = {}
+        self.leading: set[str] = set()
         self._ahead = 0
+        self._hook_calls: list[str] = []
 
-    def now(self) -> int:
-        return time.monotonic_ns() + self._ahead
-
-    def leap(self, command: Command) -> str:
-        self._ahead += command.number("time") * 1_000_000
-        return "leapt"
-
-
-class HookCalls:
-    def __init__(self) -> None:
-        self._calls: list[str] = []
-        note = self._calls.append
-        self.hooks = Hooks(
+    def client_options(self, command: Command) -> dict[str, Any]:
+        # The harness counts the library's warnings on standard error.
+        logging.basicConfig()
+        note = self._hook_calls.append
+        hooks = Hooks(
             on_acquire=lambda _resource, _waited, error: note("failed" if error else "acquired"),
             on_release=lambda *_: note("released"),
             on_loss=lambda *_: note("lost"),
         )
+        own = {"clock": lambda: time.monotonic_ns() + self._ahead, "hooks": hooks}
+        return command.client_options() | own
 
-    def __str__(self) -> str:
+    def keep(self, key: str, result: Lock | str | None) -> str:
+        """Keeps a lock under its key, and returns the answer for any result."""
+        if result is None or isinstance(result, str):
+            return result or "refused"
+        self.locks[key] = result
+        return "held"
+
+    def end_body(self, command: Command) -> str:
+        """Does what the body of `works` does after its sleep."""
+        self._ahead += int(command.text_if("leaps") or 0) * 1_000_000
+        if command.fails:
+            raise OwnError
+        return "finished"
+
+    def do_state(self, command: Command) -> str:
+        return self.locks[command.key].state
+
+    def do_token(self, command: Command) -> str:
+        return str(self.locks[command.key].token)
+
+    def do_grant_token(self, command: Command) -> str:
+        return str(self.locks[command.key].grant_token)
+
+    def do_queue(self, command: Command) -> str:
+        return str(self.locks[command.key].queue_length)
+
+    def do_final(self, command: Command) -> str:
+        return "final" if self.locks[command.key].is_final else "renewable"
+
+    def do_leaps(self, command: Command) -> str:
+        self._ahead += command.number("time") * 1_000_000
+        return "leapt"
+
+    def do_role(self, command: Command) -> str:
+        return "leader" if command.key in self.leading else "candidate"
+
+    def do_hooks(self, _: Command) -> str:
         kinds = ("acquired", "failed", "released", "lost")
-        return ",".join(f"{kind}={self._calls.count(kind)}" for kind in kinds)
+        return ",".join(f"{kind}={self._hook_calls.count(kind)}" for kind in kinds)
 
 
 class Belief:
@@ -153,7 +203,26 @@ def soak_owners(command: Command) -> list[str]:
 
 def describe(error: KunciError) -> str:
     kind = error.code if isinstance(error, Refused) else error.kind
-    return f"{kind} certainty={error.certainty} retry={error.retry} {error}"
+    fields = f"certainty={error.certainty} retry={error.retry} code={error.code or 'none'}"
+    return f"{'refused' if isinstance(error, Busy) else kind} {fields} {error}"
+
+
+def describe_failed_work(error: OwnError | KunciError, *, was_entered: bool) -> str:
+    if isinstance(error, OwnError):
+        return "own_error"
+    if not was_entered:
+        return f"not_entered kind={describe(error)}"
+    return "stopped" if error.kind == "lost" else describe(error)
+
+
+def describe_event(event: Event | None) -> str:
+    if event is None:
+        return "closed"
+    return f"{event.kind} key={quote(event.resource or '')} cursor={quote(event.cursor or '')}"
+
+
+def describe_cursor(listing: Listing) -> str:
+    return f"{len(listing.locks)} cursor={quote(listing.cursor or '')}"
 
 
 def describe_transfer(lease: Transferred) -> str:

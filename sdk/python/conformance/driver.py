@@ -9,14 +9,17 @@ from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from queue import SimpleQueue
+from typing import cast
 
 from commands import (
+    BaseDriver,
     Belief,
     Command,
-    HookCalls,
-    LeapingClock,
     OwnError,
     describe,
+    describe_cursor,
+    describe_event,
+    describe_failed_work,
     describe_listing,
     describe_metadata,
     describe_transfer,
@@ -27,21 +30,18 @@ from commands import (
     soak_resource,
 )
 from hold import hold
-from kunci_client import Client, HeldLock, KunciError, Loss, Watch
+from kunci_client import Client, HeldLock, KunciError, Loss, Watch, current_lock, run_once
 
 Result = HeldLock | str | None
 
 
-class Driver:
+class Driver(BaseDriver[HeldLock]):
     client: Client
     watch: Watch
 
     def __init__(self) -> None:
-        self.clock = LeapingClock()
-        self.calls = HookCalls()
-        self.locks: dict[str, HeldLock] = {}
+        super().__init__()
         self.begun: dict[str, tuple[Future[Result], threading.Event]] = {}
-        self.leading: set[str] = set()
 
     def begin(self, command: Command, work: Callable[[threading.Event], Result]) -> str:
         stop = threading.Event()
@@ -56,24 +56,20 @@ class Driver:
                 lock.release()
 
     def do_connect(self, command: Command) -> str:
-        options = command.client_options()
-        options.update(clock=self.clock.now, hooks=self.calls.hooks)
+        options = self.client_options(command)
         self.client = Client(command.endpoints(), **options).connect()
         return "connected"
 
     def do_acquire(self, command: Command) -> str:
-        self.locks[command.key] = self.client.acquire(command.key, **command.options())
-        return "held"
+        return self.keep(command.key, self.client.acquire(command.key, **command.options()))
 
     def do_try(self, command: Command) -> str:
-        if lock := self.client.try_acquire(command.key, **command.options()):
-            self.locks[command.key] = lock
-        return "held" if lock else "refused"
+        lock = self.client.try_acquire(command.key, **command.options())
+        return self.keep(command.key, lock)
 
     def do_all(self, command: Command) -> str:
         keys = command.text("keys").split(",")
-        self.locks[keys[0]] = self.client.acquire_all(keys, **command.options())
-        return "held"
+        return self.keep(keys[0], self.client.acquire_all(keys, **command.options()))
 
     def do_begin(self, command: Command) -> str:
         return self.begin(
@@ -81,29 +77,27 @@ class Driver:
         )
 
     def do_works(self, command: Command) -> str:
+        entered = threading.Event()
+
+        def body(lock: HeldLock) -> str:
+            entered.set()
+            return "finished" if lock.lost.wait(command.seconds()) else self.end_body(command)
+
         def work(stop: threading.Event) -> str:
-            lock = None
             try:
+                if command.is_job:
+                    once = run_once(command.key, client=self.client, **command.job_options())
+                    return once(lambda: body(cast("HeldLock", current_lock())))() or "skipped"
                 with self.client.lock(command.key, stop=stop, **command.options()) as lock:
-                    if not lock.lost.wait(command.seconds()) and command.fails:
-                        raise OwnError
-            except OwnError:
-                return "own_error"
-            except KunciError as error:
-                if lock is None:
-                    return "not_entered"
-                return "stopped" if error.kind == "lost" else describe(error)
-            return "finished"
+                    return body(lock)
+            except (OwnError, KunciError) as error:
+                return describe_failed_work(error, was_entered=entered.is_set())
 
         return self.begin(command, work)
 
     def do_ends(self, command: Command) -> str:
         work, _ = self.begun.pop(command.key)
-        result = work.result()
-        if not isinstance(result, HeldLock):
-            return str(result)
-        self.locks[command.key] = result
-        return "held"
+        return self.keep(command.key, work.result())
 
     def do_abandon(self, command: Command) -> str:
         self.stop(command)
@@ -118,27 +112,11 @@ class Driver:
         return describe_transfer(lock.transfer(command.text("to"), **command.options()))
 
     def do_adopt(self, command: Command) -> str:
-        self.locks[command.key] = self.client.adopt(command.transferred())
-        return "held"
+        return self.keep(command.key, self.client.adopt(command.transferred()))
 
     def do_drop(self, command: Command) -> str:
         with self.locks.pop(command.key):
             return "dropped"
-
-    def do_state(self, command: Command) -> str:
-        return self.locks[command.key].state
-
-    def do_token(self, command: Command) -> str:
-        return str(self.locks[command.key].token)
-
-    def do_grant_token(self, command: Command) -> str:
-        return str(self.locks[command.key].grant_token)
-
-    def do_queue(self, command: Command) -> str:
-        return str(self.locks[command.key].queue_length)
-
-    def do_final(self, command: Command) -> str:
-        return "final" if self.locks[command.key].is_final else "renewable"
 
     def do_loses(self, command: Command) -> str:
         pushed: Future[Loss] = Future()
@@ -147,9 +125,6 @@ class Driver:
             return pushed.result(command.seconds())
         except TimeoutError:
             return "held"
-
-    def do_leaps(self, command: Command) -> str:
-        return self.clock.leap(command)
 
     def do_crowd(self, command: Command) -> str:
         notes = []
@@ -179,9 +154,6 @@ class Driver:
 
         return self.begin(command, run)
 
-    def do_role(self, command: Command) -> str:
-        return "leader" if command.key in self.leading else "candidate"
-
     def do_resigns(self, command: Command) -> str:
         self.stop(command)
         return "resigned"
@@ -196,16 +168,15 @@ class Driver:
     def do_list(self, command: Command) -> str:
         return describe_listing(self.client.list(command.text("prefix")))
 
+    def do_listing(self, command: Command) -> str:
+        return describe_cursor(self.client.list(command.text("prefix")))
+
     def do_watch(self, command: Command) -> str:
-        self.watch = self.client.watch(command.text("prefix"))
+        self.watch = self.client.watch(command.text("prefix"), after=command.after())
         return "watching"
 
     def do_event(self, _: Command) -> str:
-        event = next(self.watch, None)
-        return event.kind if event else "closed"
-
-    def do_hooks(self, _: Command) -> str:
-        return str(self.calls)
+        return describe_event(next(self.watch, None))
 
     def do_closes(self, _: Command) -> str:
         self.client.close()

@@ -10,12 +10,14 @@ from contextlib import suppress
 from typing import Any
 
 from commands import (
+    BaseDriver,
     Belief,
     Command,
-    HookCalls,
-    LeapingClock,
     OwnError,
     describe,
+    describe_cursor,
+    describe_event,
+    describe_failed_work,
     describe_listing,
     describe_metadata,
     describe_transfer,
@@ -26,21 +28,18 @@ from commands import (
     soak_resource,
 )
 from hold import hold_async
-from kunci_client import AsyncClient, AsyncHeldLock, AsyncWatch, KunciError, Loss
+from kunci_client import AsyncClient, AsyncHeldLock, AsyncWatch, KunciError, Loss, run_once
 
 Result = AsyncHeldLock | str | None
 
 
-class Driver:
+class Driver(BaseDriver[AsyncHeldLock]):
     client: AsyncClient
     watch: AsyncWatch
 
     def __init__(self) -> None:
-        self.clock = LeapingClock()
-        self.calls = HookCalls()
-        self.locks: dict[str, AsyncHeldLock] = {}
+        super().__init__()
         self.begun: dict[str, asyncio.Task[Result]] = {}
-        self.leading: set[str] = set()
 
     def begin(self, command: Command, work: Coroutine[Any, Any, Result]) -> str:
         self.begun[command.key] = asyncio.create_task(work)
@@ -54,52 +53,46 @@ class Driver:
                 await lock.release()
 
     async def do_connect(self, command: Command) -> str:
-        options = command.client_options()
-        options.update(clock=self.clock.now, hooks=self.calls.hooks)
+        options = self.client_options(command)
         self.client = await AsyncClient(command.endpoints(), **options).connect()
         return "connected"
 
     async def do_acquire(self, command: Command) -> str:
-        self.locks[command.key] = await self.client.acquire(command.key, **command.options())
-        return "held"
+        return self.keep(command.key, await self.client.acquire(command.key, **command.options()))
 
     async def do_try(self, command: Command) -> str:
-        if lock := await self.client.try_acquire(command.key, **command.options()):
-            self.locks[command.key] = lock
-        return "held" if lock else "refused"
+        lock = await self.client.try_acquire(command.key, **command.options())
+        return self.keep(command.key, lock)
 
     async def do_all(self, command: Command) -> str:
         keys = command.text("keys").split(",")
-        self.locks[keys[0]] = await self.client.acquire_all(keys, **command.options())
-        return "held"
+        return self.keep(keys[0], await self.client.acquire_all(keys, **command.options()))
 
     async def do_begin(self, command: Command) -> str:
         return self.begin(command, self.client.acquire(command.key, **command.options()))
 
     async def do_works(self, command: Command) -> str:
+        entered = asyncio.Event()
+
+        async def body() -> str:
+            entered.set()
+            await asyncio.sleep(command.seconds())
+            return self.end_body(command)
+
         async def work() -> str:
-            lock = None
             try:
-                async with self.client.lock(command.key, **command.options()) as lock:
-                    await asyncio.sleep(command.seconds())
-                    if command.fails:
-                        raise OwnError
-            except OwnError:
-                return "own_error"
-            except KunciError as error:
-                if lock is None:
-                    return "not_entered"
-                return "stopped" if error.kind == "lost" else describe(error)
-            return "finished"
+                if command.is_job:
+                    once = run_once(command.key, client=self.client, **command.job_options())
+                    return await once(body)() or "skipped"
+                async with self.client.lock(command.key, **command.options()):
+                    return await body()
+            except (OwnError, KunciError) as error:
+                return describe_failed_work(error, was_entered=entered.is_set())
 
         return self.begin(command, work())
 
     async def do_ends(self, command: Command) -> str:
-        result = await self.begun.pop(command.key)
-        if not isinstance(result, AsyncHeldLock):
-            return str(result)
-        self.locks[command.key] = result
-        return "held"
+        return self.keep(command.key, await self.begun.pop(command.key))
 
     async def do_abandon(self, command: Command) -> str:
         await self.stop(command)
@@ -114,27 +107,11 @@ class Driver:
         return describe_transfer(await lock.transfer(command.text("to"), **command.options()))
 
     async def do_adopt(self, command: Command) -> str:
-        self.locks[command.key] = await self.client.adopt(command.transferred())
-        return "held"
+        return self.keep(command.key, await self.client.adopt(command.transferred()))
 
     async def do_drop(self, command: Command) -> str:
         async with self.locks.pop(command.key):
             return "dropped"
-
-    async def do_state(self, command: Command) -> str:
-        return self.locks[command.key].state
-
-    async def do_token(self, command: Command) -> str:
-        return str(self.locks[command.key].token)
-
-    async def do_grant_token(self, command: Command) -> str:
-        return str(self.locks[command.key].grant_token)
-
-    async def do_queue(self, command: Command) -> str:
-        return str(self.locks[command.key].queue_length)
-
-    async def do_final(self, command: Command) -> str:
-        return "final" if self.locks[command.key].is_final else "renewable"
 
     async def do_loses(self, command: Command) -> str:
         pushed: asyncio.Queue[Loss] = asyncio.Queue()
@@ -143,9 +120,6 @@ class Driver:
             return await asyncio.wait_for(pushed.get(), command.seconds())
         except TimeoutError:
             return "held"
-
-    async def do_leaps(self, command: Command) -> str:
-        return self.clock.leap(command)
 
     async def do_crowd(self, command: Command) -> str:
         notes = []
@@ -172,9 +146,6 @@ class Driver:
 
         return self.begin(command, self.client.election(command.key, **command.options()).run(lead))
 
-    async def do_role(self, command: Command) -> str:
-        return "leader" if command.key in self.leading else "candidate"
-
     async def do_resigns(self, command: Command) -> str:
         await self.stop(command)
         return "resigned"
@@ -189,16 +160,15 @@ class Driver:
     async def do_list(self, command: Command) -> str:
         return describe_listing(await self.client.list(command.text("prefix")))
 
+    async def do_listing(self, command: Command) -> str:
+        return describe_cursor(await self.client.list(command.text("prefix")))
+
     async def do_watch(self, command: Command) -> str:
-        self.watch = await self.client.watch(command.text("prefix"))
+        self.watch = await self.client.watch(command.text("prefix"), after=command.after())
         return "watching"
 
     async def do_event(self, _: Command) -> str:
-        event = await anext(self.watch, None)
-        return event.kind if event else "closed"
-
-    async def do_hooks(self, _: Command) -> str:
-        return str(self.calls)
+        return describe_event(await anext(self.watch, None))
 
     async def do_closes(self, _: Command) -> str:
         await self.client.close()
@@ -239,7 +209,8 @@ async def main() -> None:
     while True:
         command = await commands.get()
         try:
-            say(await getattr(driver, f"do_{command.verb}")(command))
+            answer = getattr(driver, f"do_{command.verb}")(command)
+            say(answer if isinstance(answer, str) else await answer)
         except KunciError as error:
             say(describe(error))
 

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type AcquireOptions, Client, type HeldLock, type LockEvent, LockLostError } from "kunci-client";
+import { type AcquireOptions, Client, type HeldLock, type LockEvent, LockLostError, lockedJob } from "kunci-client";
 import { TestClock } from "kunci-client/testing";
 import { Command } from "./command.js";
 import { describe } from "./describe.js";
@@ -39,6 +39,7 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
       bestEffort: command.flagIf("best_effort"),
       sessions: command.flagIf("sessions"),
       discover: command.flagIf("discover"),
+      retryTimeoutMs: command.numberIf("retry_timeout"),
       hooks: {
         onAcquire: (_resource, _waitedMs, error) => hookCalls[error === undefined ? "acquired" : "failed"]++,
         onRelease: () => hookCalls.released++,
@@ -124,11 +125,19 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
     const { locks } = await client.list(command.text("prefix"));
     return locks.map(({ resource }) => encodeURIComponent(resource)).join(",") || "none";
   },
+  async listing(command) {
+    const { locks, cursor = "" } = await client.list(command.text("prefix"));
+    return `${locks.length} cursor=${encodeURIComponent(cursor)}`;
+  },
   async watch(command) {
-    events = (await client.watch(command.text("prefix")))[Symbol.asyncIterator]();
+    const options = { cursor: command.textIf("cursor"), after: command.numberIf("after") };
+    events = (await client.watch(command.text("prefix"), options))[Symbol.asyncIterator]();
     return "watching";
   },
-  event: async () => (await events.next()).value.kind,
+  async event() {
+    const { kind, resource = "", cursor = "" }: LockEvent = (await events.next()).value;
+    return `${kind} key=${encodeURIComponent(resource)} cursor=${encodeURIComponent(cursor)}`;
+  },
   hooks: () =>
     Object.entries(hookCalls)
       .map((pair) => pair.join("="))
@@ -174,16 +183,22 @@ function stop(key: string): Promise<string> {
 
 async function work(command: Command, signal: AbortSignal): Promise<string> {
   const ownError = new Error("the body's own error");
+  const [atLeastMs, leapMs] = [command.numberIf("once"), command.numberIf("leaps")];
   let hasEntered = false;
+  const body = async (lock: HeldLock) => {
+    hasEntered = true;
+    await sleep(command.number("time"), undefined, { signal: lock.signal });
+    if (leapMs !== undefined) clock.leap(leapMs);
+    if (command.textIf("fails") === "true") throw ownError;
+    return "finished";
+  };
   try {
-    return await client.with(command.key, { ...optionsOf(command), signal }, async (lock) => {
-      hasEntered = true;
-      await sleep(command.number("time"), undefined, { signal: lock.signal });
-      if (command.textIf("fails") === "true") throw ownError;
-      return "finished";
-    });
+    if (atLeastMs === undefined) return await client.with(command.key, { ...optionsOf(command), signal }, body);
+    const options = { ttlMs: command.numberIf("ttl"), failIfBusy: command.flagIf("fail_if_busy") };
+    const result = await lockedJob(command.key, { ...options, client, atLeastMs, signal }, body)();
+    return result.ran ? result.value : "skipped";
   } catch (error) {
-    if (!hasEntered) return "not_entered";
+    if (!hasEntered) return `not_entered kind=${describe(error)}`;
     if (error === ownError) return "own_error";
     if (error instanceof LockLostError) return "stopped";
     throw error;

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log"
@@ -24,11 +25,15 @@ func answer(word string, err error) string {
 	if !errors.As(err, &failure) {
 		log.Fatalf("expected a *kunci.Error: %v", err)
 	}
-	return fmt.Sprintf("%s certainty=%s retry=%s %v", kindOf(failure), failure.Certainty, failure.Retry, err)
+	return fmt.Sprintf("%s certainty=%s retry=%s code=%s %v",
+		kindOf(failure), failure.Certainty, failure.Retry, cmp.Or(failure.Code, "none"), err)
 }
 
 func kindOf(failure *kunci.Error) string {
-	if failure.Kind == kunci.ErrRefused || failure.Kind == kunci.ErrResourceClosed {
+	if kunci.IsNotFree(failure) {
+		return "refused"
+	}
+	if failure.Kind == kunci.ErrRefused {
 		return failure.Code
 	}
 	return string(failure.Kind)
@@ -47,6 +52,11 @@ func parse(line string) command {
 		c.fields[name] = value
 	}
 	return c
+}
+
+func (c command) has(name string) bool {
+	_, found := c.fields[name]
+	return found
 }
 
 func (c command) text(name string) string { return must(url.PathUnescape(c.fields[name])) }
@@ -88,6 +98,8 @@ func (c command) options() (opts []kunci.Option) {
 			opts = append(opts, kunci.Metadata(c.text(name)))
 		case "id":
 			opts = append(opts, kunci.RequestID(c.text(name)))
+		case "fail_if_busy":
+			opts = append(opts, kunci.FailIfBusy())
 		}
 	}
 	return opts
@@ -100,6 +112,8 @@ func (c command) clientOptions() (opts []kunci.ClientOption) {
 			opts = append(opts, kunci.Sessions(c.text(name) == "true"))
 		case "discover":
 			opts = append(opts, kunci.Discover(c.text(name) == "true"))
+		case "retry_timeout":
+			opts = append(opts, kunci.RetryTimeout(c.time(name)))
 		}
 	}
 	return opts

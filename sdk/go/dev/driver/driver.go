@@ -113,12 +113,15 @@ func (p *driver) play(c command) (word string, err error) {
 	case "list":
 		found, _, err := p.client.List(ctx, c.text("prefix"))
 		return cmp.Or(encodeNames(found), "none"), err
+	case "listing":
+		found, cursor, err := p.client.ListWithCursor(ctx, c.text("prefix"))
+		return fmt.Sprintf("%d cursor=%s", len(found), encode(cursor)), err
 	case "watch":
-		p.watch, err = p.client.Watch(ctx, c.text("prefix"))
+		p.watch, err = p.beginWatch(ctx, c)
 		return "watching", err
 	case "event":
 		event, err := p.watch.Next()
-		return event.Kind, err
+		return fmt.Sprintf("%s key=%s cursor=%s", event.Kind, encode(event.Resource), encode(event.Cursor)), err
 	case "hooks":
 		return p.calls.String(), nil
 	case "crowd":
@@ -185,15 +188,38 @@ func (s *slot) play(c command) (string, error) {
 	}
 }
 
-func (p *driver) work(ctx context.Context, c command) (string, error) {
-	own, entered := errors.New("the body's own error"), false
-	err := p.client.Do(ctx, c.text("key"), func(ctx context.Context, _ *kunci.Lock) error {
+func (p *driver) beginWatch(ctx context.Context, c command) (*kunci.Watch, error) {
+	switch prefix := c.text("prefix"); {
+	case c.has("cursor"):
+		return p.client.WatchAfterCursor(ctx, prefix, c.text("cursor"))
+	case c.has("after"):
+		return p.client.WatchAfter(ctx, prefix, c.token("after"))
+	default:
+		return p.client.Watch(ctx, prefix)
+	}
+}
+
+func (p *driver) work(ctx context.Context, c command) (word string, err error) {
+	own, entered, ran := errors.New("the body's own error"), false, false
+	body := func(ctx context.Context, _ *kunci.Lock) error {
 		entered = true
-		return cmp.Or(sleep(ctx, c.time("time")), choose(c.text("fails") == "true", own, nil))
-	}, c.options()...)
+		stopped := sleep(ctx, c.time("time"))
+		p.clock.ahead.Add(int64(c.time("leaps")))
+		return cmp.Or(stopped, choose(c.text("fails") == "true", own, nil))
+	}
+	if c.has("once") {
+		ran, err = p.client.RunOnce(ctx, c.text("key"), c.time("once"), body, c.options()...)
+	} else {
+		err = p.client.Do(ctx, c.text("key"), body, c.options()...)
+		ran = entered
+	}
 	switch {
+	case ran != entered:
+		return "", fmt.Errorf("RunOnce returned %v, which is wrong", ran)
+	case !entered && err == nil:
+		return "skipped", nil
 	case !entered:
-		return "not_entered", nil
+		return "not_entered kind=" + answer("", err), nil
 	case err == own:
 		return "own_error", nil
 	case errors.Is(err, kunci.ErrLost):

@@ -3,16 +3,19 @@
 mod client_steps;
 mod cluster_steps;
 mod connect;
+mod scripted_steps;
 mod traffic_steps;
 
 use crate::driver::Driver;
 use crate::log::SharedLog;
 use crate::nodes::{ClusterOptions, NodeProcesses};
-use crate::proxy::LineProxy;
+use crate::proxy::{LineProxy, field};
 use crate::script::{LETTERS, Scenario, ScriptStep};
+use crate::scripted::ScriptedNode;
 use anyhow::{Context, ensure};
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// How the scenarios are run with one library.
@@ -27,20 +30,29 @@ pub(crate) struct CheckerSettings<'a> {
 pub(crate) struct ScenarioChecker<'a> {
     settings: CheckerSettings<'a>,
     log: &'a SharedLog,
-    /// The driver of each client, by the client's letter in the scenario. `proxies` and `errors` have the same keys.
+    /// The driver of each client, by the client's letter in the scenario. `proxies` and `answers` have the same keys.
     drivers: BTreeMap<&'a str, Driver>,
     proxies: BTreeMap<&'a str, LineProxy>,
-    /// The fields `certainty` and `retry` of each client's last error, as its driver reported them.
-    errors: BTreeMap<&'a str, String>,
+    answers: BTreeMap<&'a str, LastAnswer>,
     /// The largest fencing token that a step has looked at.
     largest_token: u64,
     /// The fields of the answer to the last transfer.
     transferred: Option<String>,
+    /// The last cursor that a list or an event gave.
+    cursor: Option<String>,
     /// When the last step on the cluster or the network ended.
     changed_at: Instant,
     /// The driver that was killed last. It is kept so that its guardian can finish.
     killed: Option<Driver>,
+    /// In a scenario that has scripted nodes, these don't run, and lend them their addresses.
     nodes: NodeProcesses,
+    scripted: BTreeMap<&'a str, ScriptedNode>,
+}
+
+/// The whole line with which a driver answered its last command, and how long that took.
+struct LastAnswer {
+    line: String,
+    time: Duration,
 }
 
 impl<'a> ScenarioChecker<'a> {
@@ -52,27 +64,32 @@ impl<'a> ScenarioChecker<'a> {
         log: &'a SharedLog,
     ) -> anyhow::Result<()> {
         let (options, steps) = cluster_options(&scenario.steps)?;
-        let nodes = NodeProcesses::form(kunci, options).await.context("form the cluster")?;
-        let (drivers, proxies, errors, transferred, killed) = Default::default();
+        let (nodes, scripted) = start_nodes(kunci, options, &scenario.steps).await?;
+        let (drivers, proxies, answers, transferred, cursor, killed) = Default::default();
         let (largest_token, changed_at) = (options.token_floor, Instant::now());
         let mut checker = Self {
             settings,
             log,
             drivers,
             proxies,
-            errors,
+            answers,
             largest_token,
             transferred,
+            cursor,
             changed_at,
             killed,
             nodes,
+            scripted,
         };
         checker.begin(steps).await?;
         for step in steps {
             log.note(step.line);
             let found = match step.words[..] {
+                ["except", driver] if settings.command.contains(driver) => break,
+                ["except", _] => continue,
                 [letter, ..] if LETTERS.contains(&letter) => checker.client_step(letter, step).await,
-                _ => checker.cluster_step(step).await,
+                _ if checker.scripted.is_empty() => checker.cluster_step(step).await,
+                _ => checker.scripted_step(step).await,
             };
             let checked = found.and_then(|found| step.check(&found));
             checked.with_context(|| format!("line {}, `{}`", step.number, step.line))?;
@@ -105,17 +122,18 @@ impl<'a> ScenarioChecker<'a> {
 
     /// Sends a command, and returns the first word of the answer.
     async fn ask(&mut self, letter: &'a str, command: &str) -> anyhow::Result<String> {
-        let answer = self.driver(letter)?.ask(command).await?;
-        if let Some(fields) = answer.strip_prefix("transferred ") {
+        let asked_at = Instant::now();
+        let line = self.driver(letter)?.ask(command).await?;
+        if let Some(fields) = line.strip_prefix("transferred ") {
             self.transferred = Some(fields.to_owned());
         }
-        let mut words = answer.split(' ');
-        let first = words.next().filter(|word| !word.is_empty()).context("the answer is empty")?;
-        let mut field = |name| words.next().and_then(|word| word.strip_prefix(name));
-        if let (Some(certainty), Some(retry)) = (field("certainty="), field("retry=")) {
-            self.errors.insert(letter, format!("{certainty} {retry}"));
+        if let Some(cursor) = field(&line, "cursor=") {
+            self.cursor = Some(cursor.to_owned());
         }
-        Ok(first.to_owned())
+        let first = line.split(' ').next().filter(|word| !word.is_empty());
+        let first = first.context("the answer is empty")?.to_owned();
+        self.answers.insert(letter, LastAnswer { line, time: asked_at.elapsed() });
+        Ok(first)
     }
 
     fn driver(&mut self, letter: &str) -> anyhow::Result<&mut Driver> {
@@ -127,6 +145,25 @@ impl<'a> ScenarioChecker<'a> {
     fn proxy(&self, letter: &str) -> anyhow::Result<&LineProxy> {
         self.proxies.get(letter).with_context(|| format!("the scenario has no client {letter}"))
     }
+}
+
+/// Forms the cluster, or starts the scripted nodes that the first step names.
+async fn start_nodes<'a>(
+    kunci: &Path,
+    options: ClusterOptions,
+    steps: &[ScriptStep<'a>],
+) -> anyhow::Result<(NodeProcesses, BTreeMap<&'a str, ScriptedNode>)> {
+    let mut scripted = BTreeMap::new();
+    let (names, are_cells) = match steps.first().map(|first| &first.words[..]) {
+        Some(["scripted", "cells", names @ ..]) => (names, true),
+        Some(["scripted", names @ ..]) => (names, false),
+        _ => return Ok((NodeProcesses::form(kunci, options).await.context("form the cluster")?, scripted)),
+    };
+    let nodes = NodeProcesses::stopped(kunci, options);
+    for (index, (&name, address)) in names.iter().zip(nodes.addresses).enumerate() {
+        scripted.insert(name, ScriptedNode::start(index, address, are_cells.then_some(name)).await?);
+    }
+    Ok((nodes, scripted))
 }
 
 /// The options that a scenario's first step may give, and the steps after it.
@@ -141,6 +178,8 @@ fn cluster_options<'s, 'a>(
         Some(["secure", "cells"]) => {
             (ClusterOptions { is_secure: true, has_cells: true, ..usual }, &steps[1..])
         }
+        Some(["single"]) => (ClusterOptions { is_single: true, ..usual }, &steps[1..]),
+        Some(["scripted", ..]) => (usual, &steps[1..]),
         Some(["priority"]) => (ClusterOptions { is_priority: true, ..usual }, &steps[1..]),
         Some(["floor", floor]) => (ClusterOptions { token_floor: floor.parse()?, ..usual }, &steps[1..]),
         _ => (usual, steps),

@@ -9,7 +9,7 @@ use std::os::fd::OwnedFd;
 use std::process::Stdio;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
 /// The environment variable by which a guardian tells its program about itself.
@@ -22,6 +22,8 @@ pub(crate) struct Driver {
     guarded: Option<GuardedProcess>,
     input: ChildStdin,
     output: mpsc::UnboundedReceiver<String>,
+    /// How many lines the driver has written to standard error.
+    logged: watch::Receiver<usize>,
     log: SharedLog,
 }
 
@@ -90,13 +92,14 @@ impl Driver {
                 let _ = lines.send(line);
             }
         });
-        let errors = log.clone();
+        let (errors, (count, logged)) = (log.clone(), watch::channel(0));
         tokio::spawn(async move {
             while let Ok(Some(line)) = stderr.next_line().await {
                 errors.note(&format!("! {line}"));
+                count.send_modify(|count| *count += 1);
             }
         });
-        Ok(Self { process, guarded: None, input, output, log })
+        Ok(Self { process, guarded: None, input, output, logged, log })
     }
 
     /// Sends a command and returns the answer.
@@ -111,6 +114,10 @@ impl Driver {
     async fn read(&mut self) -> anyhow::Result<String> {
         let line = timeout(HANG, self.output.recv()).await.ok();
         line.with_context(|| format!("no answer within {HANG:?}"))?.context("the driver has ended")
+    }
+
+    pub(crate) fn logged_lines(&self) -> usize {
+        *self.logged.borrow()
     }
 
     /// Sends a signal to the driver, never to its guardian.

@@ -16,6 +16,7 @@ mod operator;
 mod proxy;
 mod scenarios;
 mod script;
+mod scripted;
 mod table;
 mod wait;
 

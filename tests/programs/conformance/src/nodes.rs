@@ -119,19 +119,23 @@ pub(crate) struct NodeProcesses {
 impl NodeProcesses {
     /// Starts the nodes, and returns when all of them vote.
     pub(crate) async fn form(kunci: &Path, options: ClusterOptions) -> anyhow::Result<Self> {
+        let mut nodes = Self::stopped(kunci, options);
+        if options.is_secure {
+            nodes.operator.make_certificates(nodes.addresses[0].ip()).await?;
+        }
+        nodes.form_anew().await?;
+        Ok(nodes)
+    }
+
+    /// Claims the addresses of the nodes, and starts none of them.
+    pub(crate) fn stopped(kunci: &Path, options: ClusterOptions) -> Self {
         // With a loopback address of its own, a cluster and its proxies are never found by a client of another test.
-        let host = random_host().into();
-        let cluster = options.stopped_cluster(kunci, host);
+        let cluster = options.stopped_cluster(kunci, random_host().into());
         let addresses = std::array::from_fn(|index| cluster.address(index));
         let operator =
             ClusterOperator::new(kunci, cluster.directory(), &addresses[..options.size()], options.is_secure);
-        if options.is_secure {
-            operator.make_certificates(host).await?;
-        }
         let (members, (running, originals)) = (std::array::from_fn(|index| index), Default::default());
-        let mut nodes = Self { operator, addresses, members, options, running, originals, cluster };
-        nodes.form_anew().await?;
-        Ok(nodes)
+        Self { operator, addresses, members, options, running, originals, cluster }
     }
 
     /// Kills the nodes, removes their data, and forms another cluster at the same addresses.

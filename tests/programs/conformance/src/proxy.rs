@@ -27,6 +27,8 @@ const BACKLOG: u32 = 4_096;
 pub(crate) struct LinkFaults {
     /// Connections are accepted, and all lines are held back.
     pub(crate) is_silent: bool,
+    /// The index of a node whose lines are held back in the same way.
+    pub(crate) silent_node: Option<usize>,
     /// How much longer each answer takes.
     pub(crate) delay: Duration,
     /// A connection breaks when this number changes.
@@ -161,8 +163,8 @@ impl ProxyRoutes {
             tokio::select! {
                 biased;
                 () = self.repeat_members(&last_members, &repeated) => {}
-                () = self.one_way(from_client, to_server, requests, |line| self.request(node, line)) => {}
-                () = self.one_way(from_server, to_client, answers, answer) => {}
+                () = self.one_way(node, from_client, to_server, requests, |line| self.request(node, line)) => {}
+                () = self.one_way(node, from_server, to_client, answers, answer) => {}
             }
         } else if !self.faults.borrow().is_native_only {
             tokio::try_join!(self.copy(from_client, to_server), self.copy(from_server, to_client))?;
@@ -202,6 +204,7 @@ impl ProxyRoutes {
     /// Forwards lines in one direction until the connection ends. `treat` returns what to deliver, or `None` to drop the line.
     async fn one_way(
         &self,
+        node: usize,
         from: ReadHalf<'_>,
         mut to: WriteHalf<'_>,
         (sent, mut under_way): (mpsc::UnboundedSender<TimedLine>, mpsc::UnboundedReceiver<TimedLine>),
@@ -220,7 +223,7 @@ impl ProxyRoutes {
             loop {
                 let next = under_way.recv().await;
                 // A silent network holds back the end of a connection too.
-                drop(faults.wait_for(|faults| !faults.is_silent).await);
+                drop(faults.wait_for(|faults| !faults.is_silent && faults.silent_node != Some(node)).await);
                 let Some((arrives_at, line)) = next else { break };
                 if line.starts_with("U ") {
                     drop(faults.wait_for(|faults| !faults.holds_terms).await);
@@ -305,7 +308,7 @@ impl ProxyRoutes {
 }
 
 /// The rest of the word in `line` that begins with `start`.
-fn field<'a>(line: &'a str, start: &str) -> Option<&'a str> {
+pub(crate) fn field<'a>(line: &'a str, start: &str) -> Option<&'a str> {
     line.split(' ').find_map(|word| word.strip_prefix(start))
 }
 

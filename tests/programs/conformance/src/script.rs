@@ -51,9 +51,17 @@ impl<'a> ScriptStep<'a> {
         self.fields.iter().find(|(field, _)| *field == name).map(|(_, value)| *value)
     }
 
+    /// The line without its answers.
+    pub(crate) fn action(&self) -> &'a str {
+        self.line.split(" -> ").next().unwrap_or_default()
+    }
+
     /// Whether this answer is right. A step without an answer expects the empty text.
     pub(crate) fn expects(&self, answer: &str) -> bool {
-        self.expected.unwrap_or_default().split(" | ").any(|expected| expected == answer)
+        self.expected
+            .unwrap_or_default()
+            .split(" | ")
+            .any(|expected| expected == answer || is_within(expected, answer))
     }
 
     /// The first answer that is right.
@@ -66,6 +74,15 @@ impl<'a> ScriptStep<'a> {
         ensure!(self.expects(found), "found `{found}`");
         Ok(())
     }
+}
+
+/// Whether `expected` is a bound such as `some`, `at least 4` or `at most 9`, and `answer` is a number within it.
+fn is_within(expected: &str, answer: &str) -> bool {
+    let Ok(found) = answer.parse::<u64>() else { return false };
+    let bound = |start| expected.strip_prefix(start)?.parse::<u64>().ok();
+    (expected == "some" && found > 0)
+        || bound("at least ").is_some_and(|least| found >= least)
+        || bound("at most ").is_some_and(|most| found <= most)
 }
 
 /// Reads a time such as `1.5s`.
@@ -84,6 +101,16 @@ mod tests {
         let step = ScriptStep::read(1, "A loses r 2s -> deadline | expired");
         assert!(step.check("deadline").is_ok() && step.check("expired").is_ok());
         assert!(step.check("held").is_err() && step.check("").is_err());
+    }
+
+    #[test]
+    fn a_bound_includes_its_number_and_takes_only_numbers() {
+        for (bound, right, wrong) in [("some", "1", "0"), ("at least 4", "4", "3"), ("at most 9", "9", "10")]
+        {
+            let line = format!("acquires -> {bound}");
+            let step = ScriptStep::read(1, &line);
+            assert!(step.expects(right) && !step.expects(wrong) && !step.expects("held"), "{bound}");
+        }
     }
 
     #[test]

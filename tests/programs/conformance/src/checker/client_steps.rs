@@ -1,9 +1,10 @@
 //! Runs the steps that begin with a client's letter: sends the driver its commands, and checks the answers.
 
-use super::ScenarioChecker;
+use super::{LastAnswer, ScenarioChecker};
+use crate::proxy::field;
 use crate::script::{ScriptStep, seconds};
 use crate::wait::until_ok;
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use kunci_harness::HANG;
 use percent_encoding::percent_decode_str;
 use rustix::process::Signal;
@@ -36,7 +37,13 @@ impl<'a> ScenarioChecker<'a> {
             ["adopt", key] => {
                 format!("adopt key={key} {}", self.transferred.as_ref().context("nothing was transferred")?)
             }
-            ["watch", prefix] => format!("watch prefix={prefix}"),
+            ["watch", prefix] if step.field("cursor") == Some("last") => {
+                format!(
+                    "watch prefix={prefix} cursor={}",
+                    self.cursor.as_ref().context("no cursor was given")?
+                )
+            }
+            [verb @ ("watch" | "listing"), prefix] => format!("{verb} prefix={prefix}{fields}"),
             [verb @ ("event" | "closes")] => verb.to_owned(),
             ["leaps", time] => format!("leaps time={}", seconds(time)?.as_millis()),
             ["keeps", key, time] => format!("loses key={key} time={}", seconds(time)?.as_millis()),
@@ -55,7 +62,11 @@ impl<'a> ScenarioChecker<'a> {
     async fn compound_step(&mut self, letter: &'a str, step: &ScriptStep<'a>) -> anyhow::Result<String> {
         match step.words[1..] {
             ["connects"] => self.connect(letter, Some(step)).await,
-            ["error"] => self.errors.remove(letter).context("the client has reported no error"),
+            ["error" | "field" | "says" | "names" | "took", ..] => self.look_at_answer(letter, step),
+            ["logged"] => Ok(self.driver(letter)?.logged_lines().to_string()),
+            ["insists", key] => {
+                self.ask_until_expected(letter, &format!("try key={key}{LONG_TTL}"), step).await
+            }
             [verb @ ("token" | "grant_token"), key] => self.token(letter, verb, key).await,
             ["cell", key] => {
                 let token: u64 = self.ask(letter, &format!("token key={key}")).await?.parse()?;
@@ -98,6 +109,26 @@ impl<'a> ScenarioChecker<'a> {
             ["hooks"] => self.ask_until_expected(letter, "hooks", step).await,
             _ => self.traffic_step(letter, step).await,
         }
+    }
+
+    /// Runs a step about the client's last answer.
+    fn look_at_answer(&self, letter: &str, step: &ScriptStep<'_>) -> anyhow::Result<String> {
+        let LastAnswer { line, time } = self.answers.get(letter).context("the client has given no answer")?;
+        let value =
+            |name| field(line, &format!("{name}=")).with_context(|| format!("`{line}` has no {name}"));
+        let text = match step.words[1..] {
+            ["error"] => return Ok(format!("{} {}", value("certainty")?, value("retry")?)),
+            ["field", name] => return Ok(percent_decode_str(value(name)?).decode_utf8()?.into_owned()),
+            ["took", "at", "least", least] => {
+                ensure!(*time >= seconds(least)?, "found {time:?}");
+                return Ok(String::new());
+            }
+            ["says", ref words @ ..] => words.join(" "),
+            ["names", node] => self.proxy(letter)?.addresses()[self.index_of(node)?].to_string(),
+            _ => bail!("expected a step that the top of tests/vectors/conformance.txt lists"),
+        };
+        ensure!(line.contains(&text), "found `{line}`, expected `{text}` in it");
+        Ok(String::new())
     }
 
     async fn ask_until_expected(
@@ -146,7 +177,9 @@ impl<'a> ScenarioChecker<'a> {
 fn driver_fields(step: &ScriptStep) -> anyhow::Result<String> {
     let field = |&(name, value): &(&str, &str)| match name {
         "ttl" if value == "default" => Ok(String::new()),
-        "ttl" | "wait" | "time" | "close" => Ok(format!(" {name}={}", seconds(value)?.as_millis())),
+        "ttl" | "wait" | "time" | "close" | "once" | "leaps" => {
+            Ok(format!(" {name}={}", seconds(value)?.as_millis()))
+        }
         _ => Ok(format!(" {name}={value}")),
     };
     step.fields.iter().map(field).collect()

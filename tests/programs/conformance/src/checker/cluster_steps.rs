@@ -115,6 +115,10 @@ impl ScenarioChecker<'_> {
     fn network_step(&self, words: &[&str]) -> anyhow::Result<()> {
         match *words {
             ["silent", ref letters @ ..] => self.change(letters, |faults| faults.is_silent = true),
+            [name, "silent"] => {
+                let index = self.index_of(name)?;
+                self.change(&[], |faults| faults.silent_node = Some(index))
+            }
             ["terms", "arrive"] => self.change(&[], |faults| faults.holds_terms = false),
             ["terms", "repeated"] => self.change(&[], |faults| faults.repeats += 1),
             ["cut"] => self.change(&[], |faults| faults.cuts += 1),

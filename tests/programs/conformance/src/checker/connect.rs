@@ -4,7 +4,7 @@ use super::ScenarioChecker;
 use crate::driver::Driver;
 use crate::operator::{CERT_FILE, KEY_FILE, TOKEN_FILE};
 use crate::proxy;
-use crate::script::ScriptStep;
+use crate::script::{ScriptStep, seconds};
 use anyhow::{Context, bail};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::net::SocketAddr;
@@ -31,13 +31,13 @@ impl<'a> ScenarioChecker<'a> {
         let is_secure = self.nodes.options.is_secure;
         // The fault proxy can't read encrypted lines, so a TLS client connects to the nodes directly.
         let of_nodes = if is_secure { &self.nodes.addresses } else { self.proxy(letter)?.addresses() };
-        let all = &self.nodes.members.map(|index| of_nodes[index])[..];
+        let members = self.nodes.members.map(|index| of_nodes[index]);
+        let all = &members[..self.nodes.options.size()];
         let dead = SocketAddr::new(all[0].ip(), 1);
         let mut forwarding = JoinSet::new();
         let addresses = match option("to") {
             None => all.to_vec(),
             Some("follower") => vec![of_nodes[self.nodes.others(self.nodes.operator.leader().await?)?[0]]],
-            Some("root") => vec![all[0]],
             Some("dead") => vec![dead],
             Some("dead,all") => [&[dead], all].concat(),
             Some("other_name") => {
@@ -46,9 +46,10 @@ impl<'a> ScenarioChecker<'a> {
                 forwarding.spawn(proxy::forward(listener, all[0]));
                 vec![address]
             }
-            Some(other) => {
-                bail!("found `to={other}`, expected one that the top of tests/vectors/conformance.txt lists")
-            }
+            Some(names) => names
+                .split(',')
+                .map(|name| Ok(of_nodes[self.index_of(name)?]))
+                .collect::<anyhow::Result<_>>()?,
         };
         let (mut command, mut variables) = (format!("connect owner={letter}"), Vec::new());
         let scheme = if option("http") == Some("true") { "http://" } else { "" };
@@ -66,9 +67,12 @@ impl<'a> ScenarioChecker<'a> {
                 None => command += &format!(" {field}={}", utf8_percent_encode(&path, NON_ALPHANUMERIC)),
             }
         }
-        let sessions = self.settings.has_sessions.then_some("true");
+        let sessions = (self.settings.has_sessions && self.scripted.is_empty()).then_some("true");
         for (name, usual) in [("best_effort", None), ("discover", None), ("sessions", sessions)] {
             command.extend(option(name).or(usual).map(|value| format!(" {name}={value}")));
+        }
+        if let Some(time) = option("retry_timeout") {
+            command += &format!(" retry_timeout={}", seconds(time)?.as_millis());
         }
         let (shell, log) = (self.settings.command, self.log.of(letter));
         let driver = match option("guard") {
@@ -83,6 +87,13 @@ impl<'a> ScenarioChecker<'a> {
         };
         self.drivers.insert(letter, driver);
         self.ask(letter, &command).await
+    }
+
+    /// The index of a scripted node, or of the node of a real cell.
+    pub(super) fn index_of(&self, name: &str) -> anyhow::Result<usize> {
+        let cell = ["root", "cell-1", "cell-2"].iter().position(|cell| *cell == name);
+        let index = self.scripted.get(name).map(|node| node.index).or(cell);
+        index.with_context(|| format!("found `{name}`, expected root, cell-1, cell-2 or a scripted node"))
     }
 }
 

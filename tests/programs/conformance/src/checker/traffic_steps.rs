@@ -34,7 +34,7 @@ impl ScenarioChecker<'_> {
                 }
                 _ => bail!("expected a step that the top of tests/vectors/conformance.txt lists"),
             };
-            Ok(if count > 0 && step.expects("some") { "some".to_owned() } else { count.to_string() })
+            Ok(count.to_string())
         };
         match step.words[1..] {
             ["sent", "at", "most", most] => {
@@ -71,8 +71,10 @@ pub(super) fn request_letter(operation: &str) -> anyhow::Result<char> {
         "begin" => 'B',
         "keep" => 'K',
         "end" => 'F',
+        "status" => 'Q',
+        "hello" => 'H',
         _ => bail!(
-            "found `{operation}`, expected acquire, renew, release, transfer, cancel, begin, keep or end"
+            "found `{operation}`, expected acquire, renew, release, transfer, cancel, begin, keep, end, status or hello"
         ),
     })
 }

@@ -7,7 +7,7 @@ use crate::work::STEP;
 use anyhow::Context;
 use kunci_client::unstable::MovableClock;
 use kunci_client::{
-    Client, ClientBuilder, Error, ErrorKind, HeldLock, LockRequest, NextHolder, State, States,
+    Client, ClientBuilder, Error, ErrorKind, HeldLock, LockRequest, NextHolder, RunOnce, State, States,
 };
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -21,6 +21,8 @@ use tokio::time::{sleep, timeout};
 enum TaskEnd {
     Held(HeldLock),
     Word(&'static str),
+    /// The body of `works` never began.
+    NotEntered(Error),
 }
 
 pub(crate) struct DriverLocks {
@@ -54,6 +56,7 @@ impl DriverLocks {
         builder = command.set_flag("best_effort", builder, ClientBuilder::best_effort)?;
         builder = command.set_flag("sessions", builder, ClientBuilder::sessions)?;
         builder = command.set_flag("discover", builder, ClientBuilder::discover)?;
+        builder = command.set_time("retry_timeout", builder, ClientBuilder::retry_timeout)?;
         let client = match command.optional("endpoints") {
             Some(endpoints) => builder.connect(endpoints.split(',')).await?,
             None => builder.connect_from_env().await?,
@@ -74,6 +77,9 @@ impl DriverLocks {
             "ends" => match self.tasks.remove(key).context("nothing was begun")?.await?? {
                 TaskEnd::Held(lock) => self.keep(key, lock),
                 TaskEnd::Word(word) => word,
+                TaskEnd::NotEntered(error) => {
+                    return Ok(format!("not_entered kind={}", words::error(&error)));
+                }
             },
             "abandon" => self.cancel(key).await.map(|()| "abandoned")?,
             "resigns" => self.cancel(key).await.map(|()| "resigned")?,
@@ -177,8 +183,11 @@ impl DriverLocks {
         let task = match command.verb.as_str() {
             "begin" => spawn_local(async { request.acquire().await.map(TaskEnd::Held) }),
             "works" => {
-                let result = if command.optional("fails").is_some() { "own_error" } else { "finished" };
-                spawn_local(work(request, command.time("time")?, result))
+                let leap = command.optional("leaps").map(|_| command.time("leaps")).transpose()?;
+                let fails = command.optional("fails").is_some();
+                let body = TaskBody { time: command.time("time")?, leap, fails, clock: self.clock.clone() };
+                let job = command.optional("once").map(|_| job(request.clone(), command)).transpose()?;
+                spawn_local(work(request, job, body))
             }
             _ => {
                 let (election, running) = (self.client.election(key).ttl(command.time("ttl")?), Rc::new(()));
@@ -223,18 +232,40 @@ impl DriverLocks {
     }
 }
 
-/// Holds the lock while a closure sleeps for `time` and returns `result`. In Rust a closure's error is an ordinary return value,
-/// so `result` stands for both success and failure.
-async fn work(request: LockRequest, time: Duration, result: &'static str) -> Result<TaskEnd, Error> {
+fn job(request: LockRequest, command: &DriverCommand) -> anyhow::Result<RunOnce> {
+    let job = request.once(command.time("once")?);
+    Ok(if command.optional("fail_if_busy").is_some() { job.fail_if_busy() } else { job })
+}
+
+/// The body of the command `works`.
+struct TaskBody {
+    time: Duration,
+    leap: Option<Duration>,
+    fails: bool,
+    clock: MovableClock,
+}
+
+/// Runs the body under the lock of `request`, or as the job if there is one.
+async fn work(request: LockRequest, job: Option<RunOnce>, body: TaskBody) -> Result<TaskEnd, Error> {
     let mut was_entered = false;
-    let body = async |_: &HeldLock| {
+    let run = async |_: &HeldLock| {
         was_entered = true;
-        sleep(time).await;
-        result
+        sleep(body.time).await;
+        if let Some(time) = body.leap {
+            body.clock.advance(time);
+        }
+        anyhow::ensure!(!body.fails, "the body's own error");
+        Ok("finished")
     };
-    match request.with(body).await {
-        Err(_) if !was_entered => Ok(TaskEnd::Word("not_entered")),
-        Err(error) if matches!(error.kind(), ErrorKind::Lost(_)) => Ok(TaskEnd::Word("stopped")),
-        ended => ended.map(TaskEnd::Word),
+    let ended = match job {
+        Some(job) => job.run(run).await.map(|word| word.unwrap_or("skipped")),
+        None => request.with(run).await.unwrap_or_else(|error| Err(error.into())),
+    };
+    match ended.map_err(anyhow::Error::downcast::<Error>) {
+        Ok(word) => Ok(TaskEnd::Word(word)),
+        Err(Err(_)) => Ok(TaskEnd::Word("own_error")),
+        Err(Ok(error)) if !was_entered => Ok(TaskEnd::NotEntered(error)),
+        Err(Ok(error)) if matches!(error.kind(), ErrorKind::Lost(_)) => Ok(TaskEnd::Word("stopped")),
+        Err(Ok(error)) => Err(error),
     }
 }

@@ -43,11 +43,25 @@ impl DriverObserver {
             "list" => {
                 encoded(client.list(command.text("prefix")?).await?.into_iter().map(|one| one.resource))
             }
+            "listing" => {
+                let listing = client.listing(command.text("prefix")?).await?;
+                format!("{} cursor={}", listing.resources.len(), encoded([listing.cursor]))
+            }
             "watch" => {
-                self.events = Some(client.watch(command.text("prefix")?).await?);
+                let prefix = command.text("prefix")?;
+                self.events = Some(match (command.optional("cursor"), command.optional("after")) {
+                    (Some(cursor), _) => client.watch_from(prefix, cursor).await?,
+                    (_, Some(revision)) => client.watch_after(prefix, revision.parse()?).await?,
+                    _ => client.watch(prefix).await?,
+                });
                 "watching".to_owned()
             }
-            "event" => self.events.as_mut().context("nothing is watched")?.next().await?.kind,
+            "event" => {
+                let events = self.events.as_mut().context("nothing is watched")?;
+                let event = events.next().await?;
+                let cursor = encoded(events.cursor().map(str::to_owned));
+                format!("{} key={} cursor={cursor}", event.kind, encoded(event.resource))
+            }
             "hooks" => {
                 let [acquired, failed, released, lost] = &*self.hooks.0;
                 format!("acquired={acquired:?},failed={failed:?},released={released:?},lost={lost:?}")

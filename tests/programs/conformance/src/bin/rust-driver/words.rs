@@ -1,6 +1,6 @@
 //! Formats the library's values for the driver's answers.
 
-use kunci_client::{Certainty, Ending, Error, ErrorKind, Loss, Retry, State};
+use kunci_client::{Certainty, Code, Ending, Error, ErrorKind, Loss, Retry, State};
 
 pub(crate) fn state(state: State) -> &'static str {
     match state {
@@ -26,7 +26,7 @@ pub(crate) fn loss(loss: Loss) -> &'static str {
 
 pub(crate) fn error(error: &Error) -> String {
     let kind = match error.kind() {
-        _ if error.is_not_free() => return "refused".to_owned(),
+        _ if error.is_not_free() => "refused",
         ErrorKind::Invalid => "invalid",
         ErrorKind::TimedOut => "timed_out",
         ErrorKind::Cancelled => "cancelled",
@@ -47,5 +47,6 @@ pub(crate) fn error(error: &Error) -> String {
         Retry::Anytime => "anytime",
         Retry::After(_) => "after",
     };
-    format!("{kind} certainty={certainty} retry={retry} {error}")
+    let code = error.code().map_or("none", Code::as_str);
+    format!("{kind} certainty={certainty} retry={retry} code={code} {error}")
 }
