@@ -33,11 +33,7 @@ func run(t *testing.T, dir string, commands ...string) {
 
 // serve starts a node that waits for a cluster.
 func serve(t *testing.T, dir, flags string) (address string, kill func()) {
-	return startServer(t, dir, "--wait-for-cluster "+flags)
-}
-
-func startServer(t *testing.T, dir, flags string) (address string, kill func()) {
-	cmd := command(dir, "server --listen 127.0.0.1:0 --peer 127.0.0.1:0 "+flags)
+	cmd := command(dir, "server --wait-for-cluster --listen 127.0.0.1:0 --peer 127.0.0.1:0 "+flags)
 	output, err := cmd.StderrPipe()
 	equal(t, cmp.Or(err, cmd.Start()), nil)
 	kill = func() {

@@ -3,9 +3,7 @@
 package kunci_test
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log"
 	"log/slog"
@@ -72,61 +70,6 @@ func TestAJobThatFailsPanicsOrLosesItsLockLeavesTheResourceFree(t *testing.T) {
 	server.RefuseAnswers(kuncitest.Next{Op: kuncitest.Release}, "out_of_policy")
 	equal(t, is(t, runs(time.Hour, succeed), kunci.ErrInvalid).Code, "out_of_policy")
 	equal(t, runs(time.Hour, succeed), nil)
-}
-
-func TestATimeBeyondThePolicyIsRefusedBeforeEachJob(t *testing.T) {
-	server, client := fixture(t)
-	const month = 31 * 24 * time.Hour
-	equal(t, errOf(client.RunOnce(background, "before", month, succeed)), nil)
-	lower := exec.Command(cmp.Or(os.Getenv("KUNCI_BIN"), "kunci"), "policy", "--endpoints", server.Endpoint, "closeMsMax=1h")
-	equal(t, lower.Run(), nil)
-	for _, atLeast := range []time.Duration{month, time.Hour + time.Millisecond} {
-		ran, err := client.RunOnce(background, "r", atLeast, succeed)
-		equal(t, ran, false)
-		equal(t, is(t, err, kunci.ErrInvalid).Code, "out_of_policy")
-		says(t, err, "raise closeMsMax")
-	}
-	equal(t, errOf(client.RunOnce(background, "r", time.Hour, succeed)), nil)
-}
-
-func TestAJobDoesNotRunIfItsTimeCannotBeChecked(t *testing.T) {
-	t.Parallel()
-	node, client := scripted(t, script{"R": "E R KEY code=forbidden applied=unknown TAG\n"})
-	equal(t, is(t, errOf(client.RunOnce(background, "r", time.Hour, succeed)), kunci.ErrRefused).Certainty, kunci.NotApplied)
-	equal(t, len(node.got("A")), 0)
-}
-
-func TestFailIfBusySkipsOnlyAJobThatIsDone(t *testing.T) {
-	server, client := fixture(t)
-	server.Hold("held")
-	server.Lose(acquire(t, client, "expired", kunci.LockDelay(time.Minute)))
-	server.LoseAs(acquire(t, client, "forced", kunci.LockDelay(time.Minute)), kunci.ReasonForced)
-	equal(t, errOf(client.RunOnce(background, "done", time.Hour, succeed)), nil)
-	for resource, want := range map[string]error{
-		"held": kunci.ErrHeld, "expired": kunci.ErrLockDelay, "forced": kunci.ErrLockDelay, "done": nil,
-	} {
-		if ran, err := client.RunOnce(background, resource, time.Hour, succeed, kunci.FailIfBusy()); ran || !errors.Is(err, want) {
-			t.Errorf("%s: got %v and %v, want false and %v", resource, ran, err, want)
-		}
-		equal(t, fmt.Sprint(client.RunOnce(background, resource, time.Hour, succeed)), "false <nil>")
-	}
-}
-
-func TestAJobThatOutlastsItsDeadlineIsNotClosedAsDone(t *testing.T) {
-	t.Parallel()
-	node, client := scripted(t, usual)
-	is(t, errOf(client.RunOnce(background, "r", time.Hour, func(context.Context, *kunci.Lock) error {
-		node.clock.leap(time.Hour)
-		return nil
-	}, long)), kunci.ErrLost)
-	client.Close()
-	says(t, node.got("R"), leaseID+" #")
-}
-
-func TestAnUnreachableClusterIsNoSkip(t *testing.T) {
-	t.Parallel()
-	_, client := scripted(t, script{"A": hangUp})
-	is(t, errOf(client.RunOnce(background, "r", time.Hour, succeed)), kunci.ErrUnreachable)
 }
 
 func TestASkipLogsUntilWhenTheResourceIsClosed(t *testing.T) {

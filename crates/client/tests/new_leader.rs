@@ -99,19 +99,6 @@ async fn a_stale_term_attracts_no_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_leader_that_is_elected_again_gets_no_request_twice() {
-    let (fake, client) = in_term_7(&[A, B, C]).await;
-    fake.next(Op::Acquire, RequestFault::Slow(SECOND));
-    let acquiring = begin_acquire(&client).await;
-
-    fake.announce(&[B, C], A, 7).await;
-    fake.announce(&[B, C], A, 8).await;
-
-    let _lock = acquiring.await.unwrap().unwrap();
-    assert_eq!(fake.count(Op::Acquire), 1);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_node_that_is_left_over_with_a_larger_term_hides_no_restored_cluster() {
     let (fake, client) = in_term_7(&[A]).await;
     fake.lead(B);

@@ -3,20 +3,17 @@
 import asyncio
 import re
 import signal
-import socket
 import sys
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 from typing import Any
 
 import pytest
 
-from kunci_client import Busy, Client, Invalid, LockLost, Retry, Unreachable, current_lock, run_once
+from kunci_client import Invalid, LockLost, current_lock, run_once
 from kunci_client.testing import TestServer
-from nodes import run_kunci, serve
-from support import HOUR, LONG, forever, holder, on_loop, on_thread, until
+from support import HOUR, forever, holder, on_loop, until
 
 Once = Callable[..., Any]
 
@@ -36,20 +33,8 @@ def once(kunci: TestServer, request: pytest.FixtureRequest) -> Once:
     return run
 
 
-def test_a_job_is_skipped_while_it_runs_and_until_at_least_after_its_grant(
-    kunci: TestServer, once: Once
-) -> None:
-    def job() -> str:
-        assert on_thread(lambda: once(lambda: "ran")).result(LONG) is None
-        kunci.advance(500)
-        return current_lock().resource
-
-    kunci.freeze()
-    assert once(job) == "r"
-    kunci.advance(99)
-    assert once(lambda: "ran") is None
-    kunci.advance(2)
-    assert once(lambda: "ran") == "ran"
+def test_only_a_running_job_has_a_current_lock(once: Once) -> None:
+    assert once(lambda: current_lock().resource) == "r"
     with pytest.raises(RuntimeError, match="no current lock"):
         current_lock()
 
@@ -81,47 +66,9 @@ def test_a_loss_is_raised(kunci: TestServer, once: Once) -> None:
         once(lambda: kunci.lose(current_lock(), "forced"))
 
 
-def test_an_unreachable_cluster_is_no_skip(once: Once) -> None:
-    with socket.socket() as deaf:
-        deaf.bind(("127.0.0.1", 0))
-        client = Client(f"127.0.0.1:{deaf.getsockname()[1]}")
-        with pytest.raises(Unreachable):
-            once(pytest.fail, client=client)
-        client.close()
-
-
-def test_a_time_beyond_the_policy_is_refused_before_the_job(once: Once) -> None:
-    with pytest.raises(Invalid, match=r"3110400\.0 s.*raise closeMsMax") as refused:
+def test_a_time_beyond_the_policy_is_named_in_seconds(once: Once) -> None:
+    with pytest.raises(Invalid, match=r"3110400\.0 s.*raise closeMsMax"):
         once(pytest.fail, at_least=36 * 24 * HOUR)
-    assert refused.value.code == "out_of_policy"
-    assert once(lambda: "ran", at_least=31 * 24 * HOUR) == "ran"
-
-
-def test_a_lowered_policy_refuses_the_next_run(tmp_path: Path) -> None:
-    with serve(tmp_path) as node, Client(node.endpoint) as client:
-        job = run_once("r", at_least=HOUR, client=client)(lambda: 1 / 0)
-        with pytest.raises(ZeroDivisionError):
-            job()
-        run_kunci(tmp_path, f"policy closeMsMax=60s --endpoints {node.endpoint}")
-        with pytest.raises(Invalid, match="raise closeMsMax"):
-            job()
-
-
-def test_fail_if_busy_skips_only_a_job_that_is_done(kunci: TestServer, once: Once) -> None:
-    def refusal() -> object:
-        assert once(pytest.fail) is None
-        with pytest.raises(Busy) as busy:
-            once(pytest.fail, fail_if_busy=True)
-        return busy.value.code, busy.value.retry
-
-    kunci.freeze()
-    lock = kunci.client().acquire("r", lock_delay=10)
-    assert refusal() == ("held", Retry.ANYTIME)
-    kunci.lose(lock)
-    assert refusal() == ("lock_delay", Retry.AFTER)
-    kunci.advance(11)
-    assert once(lambda: "ran", fail_if_busy=True) == "ran"
-    assert once(pytest.fail, fail_if_busy=True) is None
 
 
 @pytest.mark.parametrize("leave", [lambda: None, sys.exit])

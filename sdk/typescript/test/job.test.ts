@@ -13,25 +13,10 @@ import { commandLine } from "./support/nodes.js";
 const DAY_MS = 86_400_000;
 const mustNotRun = () => assert.fail("it ran");
 
-test("a job is skipped while it runs, and until atLeastMs after its grant", async (t) => {
-  const server = await TestServer.forTest(t);
-  await server.freeze();
-  const options = { client: await server.client(), atLeastMs: 60_000, ttlMs: 600_000 };
-  const other = lockedJob("r", options, (lock, word: string) => `${word} ${lock.owner}`);
-  const slow = lockedJob("r", options, () => server.advance(40_000).then(() => other("during")));
-  assert.deepEqual(await slow(), { ran: true, value: { ran: false } });
-  await server.advance(19_000);
-  assert.deepEqual(await other("early"), { ran: false });
-  await server.advance(2_000);
-  assert.deepEqual(await other("by"), { ran: true, value: `by ${options.client.owner}` });
-});
-
-test("a job that fails or loses its lock rejects, and may run again at once", async (t) => {
-  const server = await TestServer.forTest(t);
-  const options = { client: await server.client(), atLeastMs: 600_000 };
-  await assert.rejects(lockedJob("r", options, () => assert.fail("own"))(), { message: "own" });
-  await assert.rejects(lockedJob("r", options, (lock) => server.lose(lock))(), { name: "LockLostError" });
-  assert.equal((await lockedJob("r", options, () => {})()).ran, true);
+test("a job gets its lock and the call's arguments, and the call says whether it ran", async (t) => {
+  const client = await (await TestServer.forTest(t)).client();
+  const job = lockedJob("r", { client, atLeastMs: 600_000 }, (lock, word: string) => `${word} ${lock.owner}`);
+  assert.deepEqual([await job("by"), await job("again")], [{ ran: true, value: `by ${client.owner}` }, { ran: false }]);
 });
 
 test("a deadline that passes between a job's end and its release doesn't make the job done", async (t) => {
@@ -78,19 +63,6 @@ for (const renewOn of ENGINES) {
     assert.deepEqual([await job(), await job()], [{ ran: true, value: 7 }, { ran: false }]);
   });
 }
-
-test("weekly and monthly jobs run once in their period", async (t) => {
-  const server = await TestServer.forTest(t);
-  const client = await server.client();
-  for (const days of [7, 35]) {
-    const job = lockedJob(`every/${days}`, { client, atLeastMs: days * DAY_MS, failIfBusy: true }, () => {});
-    assert.equal((await job()).ran, true);
-    await server.advance(days * DAY_MS - 600_000);
-    assert.equal((await job()).ran, false);
-    await server.advance(1_200_000);
-    assert.equal((await job()).ran, true);
-  }
-});
 
 test("a job whose atLeastMs can't be checked doesn't run, and the hook gets the error", async (t) => {
   const node = await fakeNode(t, { R: ({ answer }) => answer("E", "code=forbidden applied=unknown") });

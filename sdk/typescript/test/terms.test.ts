@@ -1,7 +1,5 @@
-// How a client follows the leaders that nodes announce. The nodes always answer pings, so no timeout moves an acquire
-// that waits without a limit.
+// A new term ends the client's own pauses. The conformance scenarios have the rest about terms.
 
-import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { systemClock } from "../src/clock.js";
 import { Retries } from "../src/engine/retries.js";
@@ -25,65 +23,16 @@ async function member(t: TestContext, script: Script) {
   return { ...node, script, gets, announce };
 }
 
-/** Two nodes, of which `old` leads and answers no acquire. The client's clock stands still. */
+/** Two nodes, of which `old` leads. The client's clock stands still. */
 async function inTerm7(t: TestContext) {
   const clock = { now: systemClock.now() };
   t.mock.method(systemClock, "now", () => clock.now);
-  const [old, next] = [await member(t, { A: silence }), await member(t, {})];
+  const [old, next] = [await member(t, {}), await member(t, {})];
   const client = await old.client({ endpoints: [old.endpoint, next.endpoint] });
   await old.announce(old, "term=7 here=true");
   await next.announce(old, "term=7");
   return { old, next, client, clock, lockOnce: async () => (await client.acquire("r")).release() };
 }
-
-test("only a larger term moves a waiter, and its request stays the same", async (t) => {
-  const { old, next, lockOnce } = await inTerm7(t);
-  const locked = lockOnce();
-  await old.gets("A");
-  await next.announce(next, "term=6 here=true");
-  await next.announce(old, "term=7");
-  await next.announce(old, "term=8");
-  assert.equal(next.heard("A").length, 0);
-  // The new leader calls itself by an address that doesn't work from here.
-  await next.announce(await member(t, { H: silence }), "term=9 here=true");
-  await locked;
-  const [first, second] = [old, next].map((node) => node.heard("A").map(({ line }) => line));
-  assert.deepEqual(second, first);
-});
-
-test("a former leader grants late, and attracts no request", async (t) => {
-  const { old, next, lockOnce } = await inTerm7(t);
-  next.script.A = silence;
-  const locked = lockOnce();
-  await old.gets("A");
-  await next.announce(next, "term=8 here=true");
-  await next.gets("A");
-  await old.announce(old, "term=7 here=true");
-  old.heard("A").forEach(grant);
-  await locked;
-  await next.gets("R");
-});
-
-test("a refusal after a resend is followed by a cancel", async (t) => {
-  const { old, next, lockOnce } = await inTerm7(t);
-  next.script.A = ({ answer }) => answer("E", "code=forbidden applied=no");
-  const refused = assert.rejects(lockOnce(), { code: "forbidden" });
-  await old.gets("A");
-  await next.announce(next, "term=8");
-  await refused;
-  await next.gets("C");
-});
-
-test("a new term ends the wait for a connection", async (t) => {
-  const { old, next, lockOnce } = await inTerm7(t);
-  const silent = await member(t, { H: silence, A: silence });
-  old.script.A = ({ answer }) => answer("M", `leader=${silent.endpoint}`);
-  const locked = lockOnce();
-  await silent.gets("H");
-  await next.announce(next, "term=8 here=true");
-  silent.heard("H")[0]?.answer("W", "version=3 cluster=c1");
-  await locked;
-});
 
 test("a pause ends when the leader serves", async (t) => {
   const { next, lockOnce } = await inTerm7(t);
@@ -99,7 +48,7 @@ test("a pause ends when the leader serves", async (t) => {
 
 test("a new term repeats a failed renewal while the clock stands", async (t) => {
   const { old, next, client, clock } = await inTerm7(t);
-  Object.assign(old.script, { A: grant, N: noQuorum });
+  old.script.N = noQuorum;
   const lock = await client.acquire("r", { ttlMs: 30_000 });
   clock.now += 11_000;
   await old.gets("N");
@@ -107,31 +56,4 @@ test("a new term repeats a failed renewal while the clock stands", async (t) => 
   await next.announce(next, "term=8 here=true");
   await next.gets("N");
   await lock.release();
-});
-
-test("a former leader is avoided while the new one can't decide", async (t) => {
-  const { next, lockOnce } = await inTerm7(t);
-  next.script.A = ({ answer }) => answer("E", "code=no_leader applied=no retry_ms=10");
-  await next.announce(next, "term=8");
-  const locked = lockOnce();
-  await until(() => next.heard("A").length > 3);
-  next.script.A = grant;
-  await locked;
-});
-
-test("a node without terms serves when the announced leader fails", async (t) => {
-  const [plain, cutOff] = [await member(t, {}), await member(t, { A: noQuorum })];
-  const client = await plain.client({ endpoints: [plain.endpoint, cutOff.endpoint] });
-  await cutOff.announce(cutOff, "term=7 here=true");
-  await (await client.acquire("r")).release();
-});
-
-test("smaller terms count once no connection has a larger one", async (t) => {
-  const { old, next, lockOnce } = await inTerm7(t);
-  await next.announce(old, "term=1");
-  await old.announce(old, "term=1 here=true");
-  const locked = lockOnce();
-  await old.gets("A");
-  await next.announce(next, "term=2 here=true");
-  await locked;
 });

@@ -27,7 +27,7 @@ async function startNode(t: TestContext, flags: string[] = [], cwd?: string) {
   await until(() => addresses() || child.exitCode !== null);
   const [, endpoint, peer] = addresses() ?? [];
   if (!endpoint || !peer) throw new Error(`the node didn't start: ${log}`);
-  return { endpoint, peer, kill, signal: (name: NodeJS.Signals) => child.kill(name) };
+  return { endpoint, peer, kill };
 }
 
 export function commandLine(env: Record<string, string>, cwd?: string) {
@@ -43,15 +43,6 @@ export async function startCluster(t: TestContext) {
   for (const { peer } of nodes.slice(1)) await kunci("cluster add", peer);
   const leader = nodes[JSON.parse(await kunci("cluster status --json")).leader - 1] ?? nodes[0];
   return { leader, others: nodes.filter((node) => node !== leader) };
-}
-
-/** Forms a federation of the one-node cells `root`, `cell-1` and `cell-2`. `kunci` runs a command at the root. */
-export async function startFederation(t: TestContext) {
-  const cells = await Promise.all([startNode(t), startNode(t), startNode(t)]);
-  await Promise.all(cells.map(({ endpoint }) => commandLine({ KUNCI_ENDPOINTS: endpoint })("cluster init --open")));
-  const kunci = commandLine({ KUNCI_ENDPOINTS: cells[0].endpoint });
-  for (const number of [1, 2] as const) await kunci(`cells join cell-${number}`, cells[number].endpoint);
-  return { cells, kunci };
 }
 
 /** Starts a node that demands TLS, a client certificate and a token. `variables` are those of the caller `job`. */

@@ -2,8 +2,6 @@ package kunci.client;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static kunci.client.FakeNode.eventually;
-import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -13,18 +11,11 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Future;
-import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/**
- * How a client follows the leaders that nodes announce. The nodes always answer pings, so no
- * timeout moves an acquire that waits without a limit.
- */
+/** A new term ends the client's own pauses. The conformance scenarios have the rest about terms. */
 class TermsTest {
   private final List<FakeNode> nodes = new ArrayList<>();
   private final TestClock clock = new TestClock();
@@ -33,8 +24,8 @@ class TermsTest {
   private Client client;
 
   @BeforeEach
-  void oldLeadsInTerm7AndAnswersNoAcquire() throws Exception {
-    old = new Member().answering('A', null);
+  void oldLeadsInTerm7() throws Exception {
+    old = new Member();
     next = new Member();
     clock.freeze();
     client = Client.builder().clock(clock).connect(old.node.endpoint(), next.node.endpoint());
@@ -46,61 +37,6 @@ class TermsTest {
   void close() {
     client.close();
     nodes.forEach(FakeNode::close);
-  }
-
-  @Test
-  void onlyALargerTermMovesAWaiterAndItsRequestStaysTheSame() throws Exception {
-    Future<?> locked = lockOnce();
-    old.await("A");
-    next.announce(next, "term=6 here=true");
-    next.announce(old, "term=7");
-    next.announce(old, "term=8");
-    assertEquals(List.of(), next.acquires());
-    // The new leader calls itself by an address that doesn't work from here.
-    next.announce(new Member().answering('H', null), "term=9 here=true");
-    locked.get();
-    assertEquals(old.acquires(), next.acquires());
-  }
-
-  @Test
-  void aFormerLeaderGrantsLateAndAttractsNoRequest() throws Exception {
-    next.answering('A', null);
-    Future<?> locked = lockOnce();
-    old.await("A");
-    next.announce(next, "term=8 here=true");
-    next.await("A");
-    old.announce(old, "term=7 here=true");
-    old.say(FakeNode.usual("A") + " #1");
-    locked.get();
-    next.await("R");
-  }
-
-  @Test
-  void aRefusalAfterAResendIsFollowedByACancel() throws Exception {
-    next.answering('A', "E A r code=forbidden applied=no");
-    Future<?> locked = lockOnce();
-    old.await("A");
-    next.announce(next, "term=8");
-    assertThrows(ExecutionException.class, locked::get);
-    next.await("C");
-  }
-
-  @Test
-  void aNewTermEndsTheWaitForAConnection() throws Exception {
-    CountDownLatch awake = new CountDownLatch(1);
-    FakeNode silent =
-        new FakeNode(
-            line -> {
-              awake.await();
-              return line.startsWith("A") ? null : FakeNode.usual(line);
-            });
-    nodes.add(silent);
-    old.answering('A', "M A r leader=" + silent.endpoint());
-    Future<?> locked = lockOnce();
-    eventually(() -> silent.count("H") > 0);
-    next.announce(next, "term=8 here=true");
-    awake.countDown();
-    locked.get();
   }
 
   @Test
@@ -121,7 +57,7 @@ class TermsTest {
 
   @Test
   void aNewTermRepeatsAFailedRenewalWhileTheClockStands() throws Exception {
-    old.answering('A', FakeNode.usual("A")).answering('N', "E N r code=no_quorum applied=no");
+    old.answering('N', "E N r code=no_quorum applied=no");
     HeldLock lock = client.lock("r").ttl(Duration.ofHours(1)).acquire();
     clock.leap(Duration.ofMinutes(21));
     old.await("N");
@@ -129,41 +65,6 @@ class TermsTest {
     next.announce(next, "term=8 here=true");
     next.await("N");
     lock.close();
-  }
-
-  @Test
-  void aFormerLeaderIsAvoidedWhileTheNewOneCannotDecide() throws Exception {
-    next.answering('A', "E A r code=no_leader applied=no retry_ms=10");
-    next.announce(next, "term=8");
-    Future<?> locked = lockOnce();
-    eventually(() -> next.node.count("A") > 3);
-    next.answering('A', FakeNode.usual("A"));
-    locked.get();
-  }
-
-  @Test
-  void aNodeWithoutTermsServesWhenTheAnnouncedLeaderFails() throws Exception {
-    Member cutOff = new Member().answering('A', "E A r code=no_quorum applied=no");
-    try (Client mixed = Client.connect(new Member().node.endpoint(), cutOff.node.endpoint())) {
-      cutOff.announce(cutOff, "term=7 here=true");
-      mixed.lock("r").acquire().close();
-    }
-  }
-
-  @Test
-  void smallerTermsCountOnceNoConnectionHasALargerOne() throws Exception {
-    next.announce(old, "term=1");
-    old.announce(old, "term=1 here=true");
-    Future<?> locked = lockOnce();
-    old.await("A");
-    next.announce(next, "term=2 here=true");
-    locked.get();
-  }
-
-  private Future<?> lockOnce() {
-    FutureTask<Long> task = new FutureTask<>(() -> client.lock("r").call(HeldLock::token));
-    new Thread(task).start();
-    return task;
   }
 
   private final class Member {
@@ -183,10 +84,6 @@ class TermsTest {
 
     void await(String operation) throws InterruptedException {
       eventually(() -> node.count(operation) > 0);
-    }
-
-    List<String> acquires() {
-      return node.heard.stream().filter(line -> line.startsWith("A")).toList();
     }
 
     void say(String line) throws IOException, InterruptedException {

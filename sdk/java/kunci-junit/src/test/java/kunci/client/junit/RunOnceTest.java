@@ -6,40 +6,18 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assertions.fail;
 
-import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.logging.Logger;
-import kunci.client.Client;
 import kunci.client.ErrorKind;
-import kunci.client.HeldLock;
 import kunci.client.KunciException;
-import kunci.client.LockLostException;
-import kunci.client.TestClock;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
-/** Tests a job that runs once. */
+/** What only this library does with a job. The conformance scenarios have the rest. */
 class RunOnceTest extends WithServer {
-  @Test
-  void aJobIsSkippedWhileItRunsAndUntilItsTimeAfterTheGrant() throws Exception {
-    kunci.freeze();
-    assertTrue(
-        request.runOnce(
-            HOUR,
-            lock -> {
-              assertFalse(runs());
-              kunci.advance(Duration.ofMinutes(1));
-            }));
-    kunci.advance(Duration.ofMinutes(58));
-    assertFalse(runs());
-    kunci.advance(Duration.ofSeconds(61));
-    assertTrue(runs());
-  }
-
   @Test
   void aSkipSaysUntilWhenTheResourceIsClosed() throws Exception {
     kunci.freeze();
@@ -60,69 +38,13 @@ class RunOnceTest extends WithServer {
   }
 
   @Test
-  void aFailureOrALossIsReportedAndLeavesTheResourceFree() throws Exception {
-    assertThrows(
-        IOException.class,
-        () ->
-            request.runOnce(
-                HOUR,
-                lock -> {
-                  throw new IOException();
-                }));
-    assertThrows(
-        LockLostException.class,
-        () ->
-            request.runOnce(
-                HOUR,
-                lock -> {
-                  kunci.lose("r");
-                  lock.lost().join();
-                }));
-    assertTrue(runs());
-  }
-
-  @Test
-  void aTimeBeyondThePolicyIsRefusedBeforeEachJob() throws Exception {
-    for (Duration time : List.of(Duration.ofDays(35).plusMillis(1), Duration.ofDays(99_999))) {
-      assertInvalid(() -> request.runOnce(time, lock -> fail("it ran")));
-    }
-    assertTrue(request.runOnce(Duration.ofDays(35), lock -> {}));
-  }
-
-  @Test
-  void aPolicyThatWasJustLoweredRefusesTheNextJob() throws Exception {
-    assertTrue(client.lock("earlier").runOnce(HOUR, lock -> {}));
-    String program = System.getenv().getOrDefault("KUNCI_BIN", "kunci");
-    var lower =
-        new ProcessBuilder(program, "policy", "closeMsMax=1m", "--endpoints", kunci.endpoint());
-    assertEquals(0, lower.start().waitFor());
+  void aTimeBeyondThePolicyIsNamedInMilliseconds() {
+    assertInvalid(() -> request.runOnce(Duration.ofDays(99_999), lock -> fail("it ran")));
     var error =
-        assertThrows(KunciException.class, () -> request.runOnce(HOUR, lock -> fail("it ran")));
-    assertEquals("out_of_policy", error.code().orElseThrow());
-    assertTrue(error.getMessage().startsWith("atLeast is 3600000 ms"), error.getMessage());
-  }
-
-  @Test
-  void withFailIfBusyOnlyAJobThatIsDoneIsSkipped() throws Exception {
-    kunci.freeze();
-    HeldLock holder = request.lockDelay(Duration.ofSeconds(9)).acquire();
-    assertEquals("held", busy().code().orElseThrow());
-    kunci.lose(holder);
-    assertEquals(Duration.ofSeconds(9), busy().retryAfter());
-    kunci.advance(Duration.ofSeconds(10));
-    assertTrue(request.failIfBusy().runOnce(HOUR, lock -> {}));
-    assertFalse(request.failIfBusy().runOnce(HOUR, lock -> fail("it ran twice")));
-  }
-
-  @Test
-  void aJobThatReturnsAfterItsDeadlineIsNotDoneThoughTheServerStillHasItsLease() throws Exception {
-    TestClock clock = new TestClock();
-    try (Client late = kunci.client(options -> options.clock(clock))) {
-      assertThrows(
-          LockLostException.class,
-          () -> late.lock("r").ttl(HOUR).runOnce(HOUR, lock -> clock.leap(HOUR)));
-    }
-    assertTrue(runs());
+        assertThrows(
+            KunciException.class,
+            () -> request.runOnce(Duration.ofDays(36), lock -> fail("it ran")));
+    assertTrue(error.getMessage().startsWith("atLeast is 3110400000 ms"), error.getMessage());
   }
 
   @Test
@@ -132,29 +54,8 @@ class RunOnceTest extends WithServer {
     assertTrue(runs());
   }
 
-  @Test
-  void aClusterThatIsGoneIsAnErrorAndNoSkip() {
-    kunci.close();
-    try (Client late = Client.builder().build(kunci.endpoint())) {
-      assertEquals(
-          ErrorKind.UNREACHABLE,
-          assertThrows(KunciException.class, () -> late.lock("r").runOnce(HOUR, lock -> {}))
-              .kind());
-    }
-  }
-
   private static void assertInvalid(Executable call) {
     assertEquals(ErrorKind.INVALID, assertThrows(KunciException.class, call).kind());
-  }
-
-  private KunciException busy() throws InterruptedException {
-    assertFalse(runs());
-    var error =
-        assertThrows(
-            KunciException.class,
-            () -> request.failIfBusy().ttl(HOUR).runOnce(HOUR, lock -> fail("it ran")));
-    assertTrue(error.isBusy(), error.getMessage());
-    return error;
   }
 
   private boolean runs() throws InterruptedException {
