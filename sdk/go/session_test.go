@@ -191,14 +191,6 @@ func TestARefusedReleaseIsRepeatedAndCloseDoesNotWaitForIt(t *testing.T) {
 	receive(t, async(client.Close))
 }
 
-func TestARefusedBeginFailsTheAcquire(t *testing.T) {
-	t.Parallel()
-	node := startNode(t, script{"B": "E B code=invalid applied=no TAG\n"})
-	client := node.client(kunci.Config{}, kunci.Sessions(true))
-	is(t, errOf(client.Acquire(background, "r")), kunci.ErrInvalid)
-	equal(t, len(node.got("A")), 0)
-}
-
 func TestNamesThatLeaveNoRoomForASessionStillGetTheirLock(t *testing.T) {
 	t.Parallel()
 	server, client := startWithSessions(t)

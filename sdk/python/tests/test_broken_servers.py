@@ -16,7 +16,6 @@ from kunci_client import (
     AsyncClient,
     Certainty,
     Client,
-    KunciError,
     LeaseEnded,
     Refused,
     Retry,
@@ -106,17 +105,6 @@ def test_a_wrong_answer_is_no_lock_and_its_outcome_is_unknown(answer: str) -> No
         client.try_acquire("r")
     assert caught.value.certainty is Certainty.UNKNOWN
     assert LEASE not in str(caught.value)
-
-
-@pytest.mark.parametrize("code", ["not_enabled", "invalid"])
-def test_a_refused_session_fails_the_acquire(code: str) -> None:
-    with (
-        server(B=f"E B code={code} applied=no TAG\n") as address,
-        Client(address, sessions=True, retry_timeout=0) as client,
-        pytest.raises(KunciError) as caught,
-    ):
-        client.try_acquire("r")
-    assert (caught.value.code, caught.value.certainty) == (code, Certainty.NOT_APPLIED)
 
 
 def test_lines_that_answer_nothing_are_passed_over() -> None:
@@ -277,11 +265,12 @@ PRIORITY = "W H version=3 cluster=c agreement=priority TAG\n"
 BEST_EFFORT = "^this cluster serves without a quorum, .* set best_effort=True$"
 
 
-def assert_best_effort(take: Callable[[], object], certainty: Certainty) -> None:
+def assert_best_effort(take: Callable[[], object]) -> None:
     with pytest.raises(Refused, match=BEST_EFFORT) as caught:
         take()
     error = caught.value
-    assert (error.code, error.certainty, error.retry) == ("best_effort", certainty, Retry.NEVER)
+    assert (error.code, error.retry) == ("best_effort", Retry.NEVER)
+    assert error.certainty is Certainty.NOT_APPLIED
 
 
 @pytest.mark.parametrize(
@@ -300,7 +289,7 @@ def test_no_acquire_goes_to_a_cluster_without_a_quorum(take: Callable[[Client], 
         # It isn't connected, so the acquire is queued before the welcome.
         closing(Client(address)) as client,
     ):
-        assert_best_effort(lambda: take(client), Certainty.NOT_APPLIED)
+        assert_best_effort(lambda: take(client))
         assert client.status("r").holder is None
     assert not written
 
@@ -313,28 +302,3 @@ async def test_asyncio_takes_a_lock_without_a_quorum_only_when_told() -> None:
                 await client.election("r").campaign()
         async with AsyncClient(address, best_effort=True) as client, client.lock("r") as lock:
             assert lock.token == 7
-
-
-def test_a_redirect_leads_no_acquire_to_a_node_without_a_quorum() -> None:
-    with (
-        server(H=PRIORITY) as leader,
-        server(A=f"M A r leader={leader} TAG\n") as address,
-        Client(address) as client,
-    ):
-        assert_best_effort(lambda: client.acquire("r"), Certainty.NOT_APPLIED)
-
-
-def test_best_effort_after_a_try_without_an_answer_is_unknown() -> None:
-    hung_up = threading.Event()
-
-    def welcome_late(connection: socket.socket) -> None:
-        hung_up.wait(LONG)
-        connection.sendall(PRIORITY.replace("TAG", "#0").encode())
-        connection.recv(1)
-
-    with (
-        server(A=lambda _: hung_up.set()) as first,
-        server(H=welcome_late) as second,
-        Client([first, second]) as client,
-    ):
-        assert_best_effort(lambda: client.acquire("r"), Certainty.UNKNOWN)

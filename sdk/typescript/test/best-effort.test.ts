@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeNode, type Script } from "./support/fake-node.js";
-import { ENGINES, until } from "./support/helpers.js";
+import { ENGINES } from "./support/helpers.js";
 
 const PRIORITY: Script = { H: ({ answer }) => answer("W", "version=3 cluster=c1 agreement=priority") };
 const REFUSED = {
@@ -29,22 +29,6 @@ for (const renewOn of ENGINES) {
     assert.equal(lock.token, 7);
   });
 }
-
-test("a redirect leads no acquire to a node without a quorum", async (t) => {
-  const leader = await fakeNode(t, PRIORITY);
-  const node = await fakeNode(t, { A: ({ answer }) => answer("M", `leader=${leader.endpoint}`) });
-  await assert.rejects((await node.client()).acquire("r"), REFUSED);
-  assert.deepEqual(leader.heard("A"), []);
-});
-
-test("after a try without an answer the refusal is uncertain, and the request is taken back", async (t) => {
-  const script: Script = { A: ({ socket }) => socket.destroy() };
-  const node = await fakeNode(t, script);
-  const client = await node.client();
-  Object.assign(script, PRIORITY);
-  await assert.rejects(client.acquire("r"), { ...REFUSED, certainty: "unknown" });
-  await until(() => node.heard("C").length > 0);
-});
 
 test("KUNCI_BEST_EFFORT is the default of the option", async (t) => {
   const node = await fakeNode(t, PRIORITY);

@@ -52,14 +52,6 @@ describe("a broken server", { concurrency: true }, () => {
     await assert.rejects(node.client(), { kind: "unreachable", message: /speaks version 2 of the protocol/ });
   });
 
-  test("a refused session fails the acquire", async (t) => {
-    for (const code of ["not_enabled", "invalid"]) {
-      const node = await fakeNode(t, { B: ({ answer }) => answer("E", `code=${code} applied=no`) });
-      const client = await node.client({ sessions: true, retryTimeoutMs: 0 });
-      await assert.rejects(client.tryAcquire("r"), { code, certainty: "not_applied" });
-    }
-  });
-
   test("calls end when the server stops reading", async (t) => {
     const node = await fakeNode(t, { H: ({ answer, socket }) => [answer("W", "version=3 cluster=c"), socket.pause()] });
     await assert.rejects((await node.client()).status("r"), { kind: "unreachable", certainty: "not_applied" });

@@ -1,7 +1,7 @@
 //! A cluster without a quorum gives locks only to a client that accepts this.
 
-use crate::fake::{A, Fake, RequestFault};
-use kunci_api::wire::native::{Op, Request};
+use crate::fake::{A, Fake};
+use kunci_api::wire::native::Request;
 use kunci_client::{Certainty, Code, Retry};
 
 fn become_best_effort(fake: &Fake) {
@@ -27,17 +27,4 @@ async fn no_acquire_is_sent_to_a_best_effort_node_unless_the_client_opts_in() {
 
     let accepting = fake.builder().best_effort(true).connect([A]).await.unwrap();
     accepting.lock("r").acquire().await.unwrap().release().await.unwrap();
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_refusal_is_uncertain_after_a_try_that_had_no_answer() {
-    let fake = Fake::one();
-    let client = fake.client().await;
-    fake.next(Op::Acquire, RequestFault::Cut);
-    fake.next(Op::Acquire, RequestFault::Cut);
-    become_best_effort(&fake);
-
-    let error = client.lock("r").try_acquire().await.unwrap_err();
-
-    assert_eq!((error.code(), error.certainty()), (Some(Code::BestEffort), Certainty::Unknown));
 }

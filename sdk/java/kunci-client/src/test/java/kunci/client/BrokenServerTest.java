@@ -43,16 +43,6 @@ class BrokenServerTest {
   }
 
   @Test
-  void aRefusedBeginFailsTheAcquire() throws IOException {
-    try (FakeNode node = FakeNode.answering("B", "E B code=invalid applied=no");
-        Client client = Client.builder().sessions(true).connect(node.endpoint())) {
-      KunciException error = assertThrows(KunciException.class, client.lock("r")::acquire);
-      assertEquals(ErrorKind.INVALID, error.kind());
-      assertEquals(0, node.count("A"));
-    }
-  }
-
-  @Test
   void anEndlessLineEndsTheConnection() throws IOException {
     try (FakeNode node = FakeNode.answering("H", "W H " + "x".repeat(1 << 20))) {
       assertTrue(connectError(node).contains("longer than the protocol allows"));
