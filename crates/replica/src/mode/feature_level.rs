@@ -21,7 +21,8 @@ impl ReplicaParts {
     pub(crate) fn raise_at_takeover(&self) -> Option<Command> {
         let (was_led, in_force) =
             self.machine.view(|state| (state.table.was_led(), state.table.feature_level()));
-        let level = if was_led { FeatureLevel::LOWEST_SERVED } else { self.member.version.feature_level };
+        let known = self.member.version.feature_level;
+        let level = if was_led { known.min(FeatureLevel::LOWEST_SERVED) } else { known };
         #[cfg(kunci_inject)]
         let level = if was_led && crate::injected::is(crate::injected::Bug::LowLevelServed) {
             in_force

@@ -378,7 +378,7 @@ impl Setting {
                 Some("false"),
                 ValueKind::Switch,
                 "Answer the reads of ZooKeeper clients from this node's own state, as ZooKeeper does. Reads are then \
-                 faster, but a read without sync may miss another session's write. Needs feature level 8",
+                 faster, but a read without sync may miss another session's write",
             ),
             Self::QueuedCommandsMax => (
                 "queued_commands_max",
