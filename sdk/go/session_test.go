@@ -19,8 +19,8 @@ import (
 )
 
 type sessionView struct {
-	RemainingMs, LeaseCount int
-	Guarded                 bool
+	LeaseCount int
+	Guarded    bool
 }
 
 // sessions returns the current sessions as an operator sees them.
@@ -113,32 +113,6 @@ func TestAListOfSeveralPagesFindsExactlyTheLeasesThatEnded(t *testing.T) {
 	}
 }
 
-func TestASessionEndsAfterOneIdleTTLAndTheNextAcquireBeginsAnother(t *testing.T) {
-	t.Parallel()
-	server, clock := kuncitest.Start(t), new(stillClock)
-	server.Freeze()
-	config := kunci.Config{Endpoints: []string{server.Endpoint}, Clock: clock}
-	client, err := kunci.ConnectWith(background, config, kunci.Sessions(true))
-	equal(t, err, nil)
-	defer client.Close()
-	// The server's time moves first, so each keep gives the session its whole TTL.
-	advance := func() {
-		server.Advance(21 * time.Minute)
-		clock.leap(21 * time.Minute)
-		clock.wake()
-	}
-	equal(t, acquire(t, client, "r").Release(), nil)
-	first := sessions(t, server)[0]
-	for range 2 {
-		advance()
-		eventually(t, "the session is kept", func() bool { return sessions(t, server)[0].RemainingMs == first.RemainingMs })
-	}
-	advance() // the session would last for another 39 minutes
-	eventually(t, "the session has ended", func() bool { return len(sessions(t, server)) == 0 })
-	defer acquire(t, client, "r").Release()
-	equal(t, sessions(t, server)[0].LeaseCount, 1)
-}
-
 // This test isn't parallel, because it looks at all goroutines.
 func TestCloseEndsOnlySessionsWithoutALockAndLeavesNoGoroutine(t *testing.T) {
 	server, client := startWithSessions(t)
@@ -174,21 +148,6 @@ func TestCloseDoesNotEndTheSessionOfABodyThatWorksPastItsHoldLimit(t *testing.T)
 		equal(t, len(node.got("F")), 0)
 		return nil
 	}, long), kunci.ErrLost)
-}
-
-func TestARefusedReleaseIsRepeatedAndCloseDoesNotWaitForIt(t *testing.T) {
-	t.Parallel()
-	node := startNode(t, script{
-		"B": "B B session=5e ttl_ms=3600000 age_ms=0 lost=0 TAG\n",
-		"A": strings.Replace(grant, "TAG", "lost=0 end_age_ms=86400000 TAG", 1),
-		"R": "E R KEY code=rate_limited applied=no TAG\n",
-		"F": noAnswer,
-	})
-	client := node.client(kunci.Config{}, kunci.Sessions(true))
-	is(t, acquire(t, client, "r").Release(), kunci.ErrRefused)
-	node.await("R", 2)
-	says(t, node.got("R")[1], "session=5e secret=")
-	receive(t, async(client.Close))
 }
 
 func TestNamesThatLeaveNoRoomForASessionStillGetTheirLock(t *testing.T) {

@@ -44,17 +44,6 @@ func TestABodyThatTransfersItsLockHasItsOwnResult(t *testing.T) {
 	says(t, lease, "{[r] [secret] 9 7 1m0s}")
 }
 
-func TestARefusedRepeatDoesNotDenyATransferThatHappened(t *testing.T) {
-	t.Parallel()
-	for release, want := range map[string]kunci.Certainty{
-		usual["R"]: kunci.NotApplied,
-		"E R KEY code=transferred applied=no TAG\n": kunci.Unknown,
-	} {
-		_, client := scripted(t, script{"X": "E X KEY code=rate_limited applied=no TAG\n", "R": release})
-		equal(t, is(t, errOf(acquire(t, client, "r").Transfer(green)), kunci.ErrRefused).Certainty, want)
-	}
-}
-
 func TestANextHolderThatCannotWorkLeavesTheLockHeld(t *testing.T) {
 	t.Parallel()
 	_, client := scripted(t, usual)

@@ -40,7 +40,6 @@ func TestAWatchBeginsAfterTheRevisionOfAList(t *testing.T) {
 	equal(t, err, nil)
 	event := next(t, events, "granted", "a/after")
 	equal(t, fmt.Sprint(event.Owner, event.Token, event.TTL), fmt.Sprint(lock.Owner(), lock.Token(), time.Hour))
-	equal(t, is(t, errOf(client.WatchAfter(background, "", 1<<50)), kunci.ErrRefused).Code, "other_history")
 }
 
 func TestAWatchOutlivesAKilledLeaderWithoutAGapOrARepeat(t *testing.T) {

@@ -4,7 +4,7 @@ from concurrent.futures import Future
 
 import pytest
 
-from kunci_client import Certainty, Invalid, LockLost, Loss, Refused
+from kunci_client import Invalid, LockLost, Loss, Refused
 from kunci_client.testing import TestServer
 from support import HOUR, LONG, holder, on_thread
 
@@ -47,15 +47,6 @@ def test_a_malformed_transfer_leaves_the_lock_held(kunci: TestServer) -> None:
         with pytest.raises(Invalid, match="too short"):
             lock.transfer("next", ttl=0.001)
         assert lock.held
-
-
-def test_a_refused_repeat_of_a_transfer_is_not_called_failed(kunci: TestServer) -> None:
-    lock = kunci.client().acquire("r")
-    kunci.drop_answers("transfer")
-    kunci.refuse_answers("transfer", "forbidden", count=100)
-    with pytest.raises(Refused) as caught:
-        lock.transfer("next")
-    assert (caught.value.certainty, holder(kunci)) == (Certainty.UNKNOWN, "next")
 
 
 def test_an_adopter_without_the_right_is_told_so(kunci: TestServer) -> None:

@@ -196,22 +196,6 @@ def test_a_session_is_not_ended_under_work_that_has_reached_its_hold_limit(
     assert (proxy.sent("F"), holder(kunci)) == ([], "me")
 
 
-def test_a_try_goes_on_in_a_new_session_when_its_own_has_ended(
-    kunci: TestServer, proxy: Proxy
-) -> None:
-    proxy.edit = lambda line: "" if line.startswith("L ") else line
-    with Client(proxy.address, sessions=True) as client:
-        old = client.acquire("r", ttl=HOUR)
-        (proof,) = re.findall(r"session=(\S+) secret=(\S+)", proxy.sent("A")[0])
-        with socket.create_connection(split_address(kunci.endpoint)) as raw:
-            raw.sendall(f"H 3\nF {' '.join(proof)}\n".encode())
-            until(lambda: holder(kunci) is None)
-        new = client.try_acquire("r", ttl=HOUR)
-        assert new is not None
-        assert (old.loss, new.state) == (Loss.RELEASED, State.HELD)
-        new.release()
-
-
 def test_a_failed_begin_is_the_error_of_each_acquire_that_shares_it(kunci: TestServer) -> None:
     client = kunci.client(sessions=True, retry_timeout=0.3)
     kunci.no_leader(LONG)

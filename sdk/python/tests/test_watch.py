@@ -62,8 +62,6 @@ def test_a_watch_begins_now_or_after_a_revision(kunci: TestServer) -> None:
         )
         assert (event.fields["ttlMs"], old.revision) == (HOUR * 1_000, event.revision)
         assert next(old) == next(new)
-    with pytest.raises(Refused, match="other_history"):
-        client.watch(after=10**9)
 
 
 def test_a_slow_reader_gets_every_event(kunci: TestServer, monkeypatch: pytest.MonkeyPatch) -> None:

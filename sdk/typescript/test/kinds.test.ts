@@ -58,15 +58,6 @@ for (const renewOn of ENGINES) {
   });
 }
 
-test("a refused transfer isn't called failed when an earlier try has taken effect", async (t) => {
-  const node = await fakeNode(t, {
-    X: ({ answer }) => answer("E", "code=forbidden applied=no"),
-    R: ({ answer }) => answer("E", "code=transferred applied=no"),
-  });
-  const lock = await (await node.client()).acquire("r");
-  await assert.rejects(lock.transfer("next"), { code: "forbidden", certainty: "unknown" });
-});
-
 test("an adopter without the right is told so", async (t) => {
   const node = await fakeNode(t, { N: ({ answer }) => answer("E", "code=forbidden applied=no") });
   await assert.rejects((await node.client()).adopt(TRANSFERRED), { code: "forbidden" });

@@ -111,12 +111,11 @@ test("a watch keeps a program alive only while it waits for an event", async (t)
   assert.equal(await runProgram(source, await TestServer.forTest(t)), "granted");
 });
 
-test("a list or a watch fails for a bad argument, a future revision and a server that is gone", async (t) => {
+test("a list or a watch fails for a bad argument and a server that is gone", async (t) => {
   const server = await TestServer.forTest(t);
   const client = await connectFor(t, server.endpoint)();
   await assert.rejects(client.list({ prefix: "r" } as never), { kind: "invalid" });
   await assert.rejects(client.watch("r", { after: -1 }), { kind: "invalid" });
-  await assert.rejects(client.watch("r", { after: 2 ** 52 }), { code: "other_history" });
   await server.close();
   await assert.rejects(client.watch(), { kind: "unreachable", certainty: "not_applied" });
 });

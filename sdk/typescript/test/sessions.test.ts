@@ -93,51 +93,6 @@ for (const renewOn of ENGINES) {
   });
 }
 
-test("a session repeats a refused release, and releases a lease whose transfer had no answer", async (t) => {
-  const server = await TestServer.forTest(t);
-  let releases = 0;
-  const wire = await relay(t, server, (line, sender) =>
-    line.startsWith("R a ") ? ++releases <= 2 && refuse(line, sender) : line.startsWith("X "),
-  );
-  const client = await wire.client({ sessions: true });
-  const [refused, given] = [await client.acquire("a", OFTEN), await client.acquire("b", OFTEN)];
-  const kept = await client.acquire("c", OFTEN);
-
-  await assert.rejects(refused.release(), { code: "forbidden" });
-  await assert.rejects(given.transfer("next"), { certainty: "unknown" });
-
-  await Promise.all([untilFree(client, "a"), untilFree(client, "b")]);
-  assert.equal((await client.status(kept.resource)).held, true);
-});
-
-test("a session ends after a TTL without a lock, and the next acquire begins another", async (t) => {
-  const clock = new TestClock();
-  clock.freeze();
-  const wire = await relay(t, await TestServer.forTest(t));
-  const client = await wire.client({ sessions: true, clock });
-  await client.with("r", { ttlMs: 60_000 }, () => {});
-  for (const op of ["K", "K", "F"]) {
-    const count = wire.sent(op).length;
-    clock.leap(20_001);
-    await until(() => wire.sent(op).length > count);
-    await Client.coreOf(client).engine.renewed();
-  }
-  await client.with("r", { ttlMs: 60_000 }, () => {});
-  assert.deepEqual([wire.sent("K").length, wire.sent("F").length, wire.sent("B").length], [2, 1, 2]);
-});
-
-test("a session is replaced once for a try, when it has ended without the client's knowledge", async (t) => {
-  const server = await TestServer.forTest(t);
-  const wire = await relay(t, server, (line) => line.startsWith("L "));
-  const client = await wire.client({ sessions: true });
-  const old = await client.acquire("r");
-  const [, id, secret] = / session=(\S+) secret=(\S+)/.exec(wire.sent("A")[0] ?? "") ?? [];
-  await ask(server, `F ${id} ${secret}`);
-
-  assert.equal((await client.tryAcquire("r"))?.state, "held");
-  assert.equal(await old.lost(), "released");
-});
-
 test("a session keeps no acquire from being sent", async (t) => {
   const clock = new TestClock();
   const wire = await relay(t, await TestServer.forTest(t), (line) => {

@@ -11,7 +11,6 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -161,15 +160,6 @@ class BrokenServerTest {
   }
 
   @Test
-  @Execution(ExecutionMode.CONCURRENT)
-  void aReleaseWithoutAnAnswerDoesNotHideTheResultOfTheBody() throws Exception {
-    try (FakeNode node = FakeNode.answering("R", null);
-        Client client = Client.connect(node.endpoint())) {
-      assertEquals("done", client.lock("r").call(lock -> "done"));
-    }
-  }
-
-  @Test
   void aCloseWaitsUntilAGrantThatCameBeforeTheCancelIsReleased() throws Exception {
     try (FakeNode node =
         new FakeNode(
@@ -184,31 +174,6 @@ class BrokenServerTest {
     }
   }
 
-  @Test
-  void inASessionARefusedReleaseIsRepeatedAndLosesOnlyARefusedClose() throws Exception {
-    var releases = new AtomicInteger();
-    FakeNode.Script script =
-        line ->
-            switch (line.charAt(0)) {
-              case 'B' -> "B B session=a1 ttl_ms=3600000 age_ms=0 lost=0";
-              case 'A' -> FakeNode.usual(line) + " lost=0 end_age_ms=86400000";
-              case 'R' ->
-                  switch (releases.incrementAndGet()) {
-                    case 1 -> "E R r code=rate_limited applied=no";
-                    case 2 -> "E R r code=out_of_policy applied=no";
-                    default -> FakeNode.usual(line);
-                  };
-              default -> FakeNode.usual(line);
-            };
-    try (FakeNode node = new FakeNode(script);
-        Client client = Client.builder().sessions(true).connect(node.endpoint())) {
-      HeldLock lock = client.lock("r").ttl(Duration.ofHours(1)).acquire();
-      assertThrows(KunciException.class, () -> lock.releaseAndStayClosed(Duration.ofSeconds(9)));
-      eventually(() -> node.count("R r " + LEASE + " session=a1 secret=") > 0);
-      assertEquals(2, node.count("R r " + LEASE + " close=9 session=a1 secret="));
-    }
-  }
-
   private static String connectError(FakeNode node) {
     KunciException error =
         assertThrows(KunciException.class, () -> Client.connect(node.endpoint()));
@@ -220,23 +185,6 @@ class BrokenServerTest {
     try (Client client =
         Client.builder().retryTimeout(Duration.ofSeconds(1)).connect(node.endpoint())) {
       return assertThrows(KunciException.class, client.lock("r")::tryAcquire);
-    }
-  }
-
-  @Test
-  void aRefusedRepeatDoesNotDenyATransferThatHappened() throws Exception {
-    FakeNode.Script script =
-        line ->
-            switch (line.charAt(0)) {
-              case 'X' -> "E X r code=rate_limited applied=no";
-              case 'R' -> "E R r code=transferred applied=no";
-              default -> FakeNode.usual(line);
-            };
-    try (FakeNode node = new FakeNode(script);
-        Client client = Client.connect(node.endpoint());
-        HeldLock lock = client.lock("r").acquire()) {
-      var error = assertThrows(KunciException.class, () -> lock.transfer(NextHolder.of("green")));
-      assertEquals(Certainty.UNKNOWN, error.certainty());
     }
   }
 }

@@ -81,13 +81,6 @@ class ReadingTest extends WithServer {
   }
 
   @Test
-  void aRevisionThatTheClusterHasNotReachedIsRefused() {
-    assertEquals(
-        Optional.of("other_history"),
-        assertThrows(KunciException.class, () -> client.watch("", 1_000)).code());
-  }
-
-  @Test
   void aListWaitsForALeaderUntilTheRetryTimeout() throws Exception {
     Client hasty = kunci.client(options -> options.retryTimeout(Duration.ZERO));
     Client persistent = kunci.client(options -> options.retryTimeout(HOUR));

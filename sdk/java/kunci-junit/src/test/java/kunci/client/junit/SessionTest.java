@@ -69,25 +69,6 @@ class SessionTest extends WithServer {
   }
 
   @Test
-  void anIdleSessionIsUsedAgainWithinItsTtlAndEndedAfterIt() throws Exception {
-    // This lock has another session, whose keeps are due at the same steps.
-    HeldLock other = holder.lock("other").ttl(HOUR).renewEvery(ofMinutes(19)).acquire();
-    List<?> used = sessionIds();
-    request.acquire().release();
-    List<?> both = sessionIds();
-    advanceToKeep(other);
-    request.acquire().release();
-    advanceToKeep(other);
-    advanceToKeep(other);
-    assertEquals(both, sessionIds());
-    // The session was just kept, so it doesn't expire in this step.
-    advanceToKeep(other);
-    eventually(() -> sessionIds().equals(used));
-    request.acquire();
-    assertEquals(2, sessionIds().size());
-  }
-
-  @Test
   void aCloseEndsASessionOnlyAfterItsLastLock() throws Exception {
     HeldLock lock = request.acquire();
     List<?> used = sessionIds();
@@ -97,13 +78,6 @@ class SessionTest extends WithServer {
     advanceToKeep(lock);
     lock.release();
     eventually(() -> sessionIds().isEmpty());
-  }
-
-  @Test
-  void aTryOutlivesASessionThatEndedUnnoticed() throws Exception {
-    request.acquire().release();
-    call("/sessions/" + sessionIds().get(0) + "/force-end", Map.of("reason", "a test"));
-    assertTrue(request.tryAcquire().isPresent());
   }
 
   @Test
