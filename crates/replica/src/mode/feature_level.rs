@@ -29,6 +29,13 @@ impl ReplicaParts {
         } else {
             level
         };
+        if was_led && in_force < level {
+            tracing::warn!(
+                from = in_force.get(),
+                to = level.get(),
+                "raising the feature level, because this release serves at no lower one"
+            );
+        }
         (in_force < level).then_some(Command::RaiseFeatureLevel(RaiseFeatureLevel { level }))
     }
 
