@@ -94,8 +94,11 @@ impl Service {
     ) -> Result<Bytes, Box<Problem>> {
         self.ask_cell(cell, question, body).await.map_err(|problem| {
             let name = self.federation().map(|view| view.name_of(cell).to_owned()).unwrap_or_default();
-            Problem::new(Code::PeerUnreachable, format!("cell {name} doesn't answer: {}", problem.detail))
-                .into()
+            Problem::new(
+                Code::PeerUnreachable,
+                format!("the request to cell {name} has failed: {}", problem.detail),
+            )
+            .into()
         })
     }
 
