@@ -49,7 +49,8 @@ pub fn main() -> ExitCode {
 }
 
 /// Warns of misspelt variables in the environment. A node refuses to start with one, as with a misspelt setting in its
-/// file. Returns a node's warnings about other variables, which belong in its log.
+/// file. The commands that read a node's settings also warn of other unknown variables. A node's warnings are returned, because
+/// they belong in its log.
 fn look_at_variables(command: &Command, output: &Output) -> Result<Vec<String>, Failure> {
     let misspelt = variables::misspelt(variables::names());
     let is_of_node =
@@ -58,13 +59,18 @@ fn look_at_variables(command: &Command, output: &Output) -> Result<Vec<String>, 
         return Err(Failure::usage(misspelt.join("; ")));
     }
     misspelt.iter().for_each(|text| output.message(text));
-    Ok(if is_of_node { variables::ignored(variables::names()) } else { Vec::new() })
+    let ignored = variables::ignored(variables::names());
+    if matches!(command, Command::Config(_)) || matches!(command, Command::Backup(args) if args.is_restore())
+    {
+        ignored.iter().for_each(|text| output.message(text));
+    }
+    Ok(ignored)
 }
 
 fn run(cli: Cli, warnings: Vec<String>, output: &Output) -> Result<Exit, Failure> {
     match cli.command {
         Command::Server(args) => commands::server::run(args, warnings),
-        Command::Config(args) => commands::server::run_config(args, warnings, output),
+        Command::Config(args) => commands::server::run_config(args, output),
         Command::Repair(args) => commands::repair::run(&args, output),
         Command::Bench(args) => commands::bench::run(&args, output),
         Command::Cert(args) => commands::cert::run(&args, output),

@@ -52,6 +52,11 @@ enum BackupCommand {
 }
 
 impl BackupArgs {
+    /// Whether it is `backup restore`.
+    pub(crate) fn is_restore(&self) -> bool {
+        matches!(self.command, BackupCommand::Restore(_))
+    }
+
     /// Whether `--json` was given.
     pub(crate) fn form(&self) -> Form {
         match &self.command {

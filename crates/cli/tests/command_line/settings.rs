@@ -35,7 +35,7 @@ fn audit_reads_the_directory_of_its_flag() {
 }
 
 #[test]
-fn a_node_and_its_check_warn_of_a_variable_that_is_no_setting() {
+fn the_commands_that_read_settings_warn_of_a_variable_that_is_no_setting() {
     const WARNING: &str = "KUNCI_UNHEARD_OF is no setting";
     let directory = kunci_harness::tempdir();
     let command = |words: &str| {
@@ -47,4 +47,9 @@ fn a_node_and_its_check_warn_of_a_variable_that_is_no_setting() {
     let checked = run(&mut command("config check"));
     assert!(checked.code == Some(0) && checked.stderr.contains(WARNING), "{checked:?}");
     Background::start(command("server")).until_said(WARNING);
+    // The ignored variable may be why they fail.
+    for words in ["config check --replication priority", "backup restore missing --data data"] {
+        let failed = run(kunci(None, words).env("KUNCI_UNHEARD_OF", "1").current_dir(directory.path()));
+        assert!(failed.code != Some(0) && failed.stderr.contains(WARNING), "{failed:?}");
+    }
 }

@@ -66,20 +66,16 @@ impl ConfigArgs {
     }
 }
 
-/// Runs the command. Both refuse a value that a node would refuse, and print all settings under `--json`. A check
-/// prints the `warnings` before its own.
-pub(crate) fn run_config(
-    args: ConfigArgs,
-    mut warnings: Vec<String>,
-    output: &Output,
-) -> Result<Exit, Failure> {
+/// Runs the command. Both refuse a value that a node would refuse, and print all settings under `--json`.
+pub(crate) fn run_config(args: ConfigArgs, output: &Output) -> Result<Exit, Failure> {
     let is_check = args.is_check();
     let (ConfigCommand::Show(args) | ConfigCommand::Check(args)) = args.command;
     let layers = layers(args.server)?;
     let settings = Settings::check(&layers).map_err(unusable)?;
     if is_check {
-        warnings.extend(check_start(&settings).map_err(|why| Failure::new(Exit::Refused, why))?);
-        warnings.iter().for_each(|warning| output.message(warning));
+        for warning in check_start(&settings).map_err(|why| Failure::new(Exit::Refused, why))? {
+            output.message(&warning);
+        }
         output.answer(&body(&layers), |_| "the settings and their files can be used".to_owned())?;
     } else {
         output.answer(&body(&layers), |_| human(&layers))?;
