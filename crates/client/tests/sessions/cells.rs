@@ -16,7 +16,7 @@ fn with_two_cells(test: impl AsyncFnOnce(String)) {
         let [at_root, at_eu] =
             [&root, &eu].map(|address| Calls::of(&Client::builder().build([address]).unwrap()));
         for calls in [&at_root, &at_eu] {
-            until("it has its feature level", async || calls.cell_candidate().await.is_ok()).await;
+            until("it has recorded its addresses", async || calls.cell_candidate().await.is_ok()).await;
         }
         let (name, candidate) = ("eu".to_owned(), at_eu.cell_candidate().await?.candidate);
         let add = AddCellRequest { name: name.clone(), candidate, ..AddCellRequest::default() };

@@ -140,7 +140,7 @@ pub(crate) enum ShardRecord {
 
 impl ShardPart {
     /// The same part with all times so much later that none lies before the source's start. Only their distances from `now`
-    /// count, and a target of an earlier release can read no others.
+    /// count, and the target reads them as ordinary times.
     pub(crate) fn without_times_before_start(mut self) -> Self {
         let beginnings = self.records.iter().filter_map(ShardRecord::beginning);
         let lead_ms = beginnings.map(PastTime::ms_before_start).max().unwrap_or(0);

@@ -22,7 +22,7 @@ impl LockTable {
     /// This cell's report, if it is in a federation.
     pub fn cell_report(&self) -> Option<CellReport> {
         let mut view = self.federation()?.clone();
-        // A report of a seal would make the target take over without the records. Earlier releases can read this form too.
+        // A report of a seal would make the target take over without the records.
         if view.moves.iter().any(|one| one.live.is_some()) {
             for one in Arc::make_mut(&mut view).moves.iter_mut().filter(|one| one.live.is_some()) {
                 (one.phase, one.live) = (MovePhase::Draining, None);

@@ -235,9 +235,7 @@ impl CellLedger {
             let is_inherited = has_step(&results.events, CellStep::Inherited, *quarter);
             let is_from_backup = was_waiting && !has_step(&results.events, CellStep::TookOver, *quarter);
             let is_opened = self.clusters[&sim.place()].opened.contains(quarter);
-            if is_inherited
-                || (is_from_backup && !is_opened && self.is_newer_than_backup(sim, *quarter, table))
-            {
+            if is_inherited || (is_from_backup && !is_opened && self.is_newer_than_backup(sim, *quarter)) {
                 self.begin_closure(sim, *quarter);
             }
             if self.arrive(sim, *quarter, table, is_inherited) {

@@ -4,8 +4,8 @@ use super::CellLedger;
 use crate::cells::units::{Quarter, quarter_of};
 use crate::report::FederationStep;
 use crate::simulation::Simulation;
+use kunci_core::LockTable;
 use kunci_core::view::HeldView;
-use kunci_core::{FeatureLevel, LockTable};
 use kunci_types::ResourceName;
 
 impl CellLedger {
@@ -17,9 +17,6 @@ impl CellLedger {
 
     /// Checks the ages in a quarter that a cluster has just gained.
     pub(super) fn check_ages(&self, sim: &Simulation, quarter: Quarter, table: &LockTable) {
-        if table.feature_level() < FeatureLevel::RECOVERY {
-            return;
-        }
         for HeldView { token, held_ms, .. } in self.holders_in(quarter, table) {
             let Some(&sealed_ms) = self.sealed_ages_ms.get(&token.get()) else { continue };
             if sealed_ms > table.now().as_ms() {

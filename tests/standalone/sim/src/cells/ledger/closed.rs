@@ -11,20 +11,16 @@ use crate::simulation::Simulation;
 use crate::workload::{COUNTER, now_us};
 use kunci_core::cell::{CellStep, RESTORE_CLOSURE};
 use kunci_core::event::{Event, EventKind};
-use kunci_core::{FeatureLevel, LockTable};
 use std::ops::Range;
 
 impl CellLedger {
     /// Whether a quarter that a cluster gains by its confirmation had moved into the lost cluster after the backup. That can be
     /// known only if the source of the move wasn't lost too.
-    pub(super) fn is_newer_than_backup(&self, sim: &Simulation, quarter: Quarter, table: &LockTable) -> bool {
+    pub(super) fn is_newer_than_backup(&self, sim: &Simulation, quarter: Quarter) -> bool {
         let Some((lost, recovery)) = self.clusters[&sim.place()].replaces else { return false };
         let [.., source, last] = &self.owners[&quarter][..] else { return false };
         let backup_us = if recovery == CellRecovery::Restore { self.clusters[&lost].backup_us } else { None };
-        table.feature_level() >= FeatureLevel::RECOVERY
-            && last.place == lost
-            && Some(last.from_us) > backup_us
-            && self.clusters[&source.place].lost_us.is_none()
+        last.place == lost && Some(last.from_us) > backup_us && self.clusters[&source.place].lost_us.is_none()
     }
 
     pub(super) fn begin_closure(&mut self, sim: &Simulation, quarter: Quarter) {
