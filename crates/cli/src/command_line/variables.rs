@@ -9,15 +9,17 @@ use kunci_server::config::{FILE_VARIABLE, Setting, nearest};
 use kunci_supervision::parent::PARENT_VARIABLE;
 
 const PREFIX: &str = "KUNCI_";
+/// kunci sets the first for its own children. The second tells the libraries' test helpers where the program is.
+const OF_OTHER_PROCESSES: [&str; 2] = [PARENT_VARIABLE, "KUNCI_BIN"];
 
 /// The names of this process's variables.
 pub(crate) fn names() -> impl Iterator<Item = String> {
     std::env::vars_os().filter_map(|(name, _)| name.into_string().ok())
 }
 
-/// The variables that some command of kunci reads or sets.
+/// The variables that a user may set for some command of kunci, or read in a command under a lock.
 fn known() -> Vec<String> {
-    let others = [ENDPOINTS, FILE_VARIABLE, BEST_EFFORT_VARIABLE, guard::VARIABLE, PARENT_VARIABLE]
+    let others = [ENDPOINTS, FILE_VARIABLE, BEST_EFFORT_VARIABLE, guard::VARIABLE]
         .into_iter()
         .chain(VARIABLES)
         .chain(OF_A_LOCK)
@@ -29,11 +31,10 @@ fn known() -> Vec<String> {
 pub(crate) fn ignored(names: impl Iterator<Item = String>) -> Vec<String> {
     let known = known();
     names
-        .filter(|name| name.starts_with(PREFIX) && !known.contains(name) && !is_service_link(name))
+        .filter(|name| name.starts_with(PREFIX) && !known.contains(name))
+        .filter(|name| !OF_OTHER_PROCESSES.contains(&name.as_str()) && !is_service_link(name))
         .map(|name| {
-            format!(
-                "the variable {name} is no setting, and is ignored; `kunci server --help` lists the settings"
-            )
+            format!("the variable {name} is no setting, and is ignored; docs/settings.md lists the settings")
         })
         .collect()
 }
@@ -87,7 +88,8 @@ mod tests {
 
     #[test]
     fn a_node_warns_only_of_names_that_no_command_knows() {
-        let names = ["KUNCI_ENDPOINTS", "KUNCI_PROTOCOLS", "KUNCI_OWNER", "PATH", "KUNCI_UNHEARD_OF"];
+        let names =
+            ["KUNCI_ENDPOINTS", "KUNCI_PROTOCOLS", "KUNCI_OWNER", "KUNCI_BIN", "PATH", "KUNCI_UNHEARD_OF"];
         let warnings = ignored(names.map(str::to_owned).into_iter());
         assert!(matches!(&warnings[..], [only] if only.contains("KUNCI_UNHEARD_OF")), "{warnings:?}");
     }
