@@ -32,8 +32,10 @@ Exit codes:
 /// Runs a node until it is stopped. Its log begins with the `warnings`.
 pub(crate) fn run(args: ServerArgs, warnings: Vec<String>) -> Result<Exit, Failure> {
     let read = move || Layers::read(args.given.clone(), args.file.clone(), |name| std::env::var_os(name));
-    let given = read().map_err(unusable)?;
-    let settings = Settings::check(&given).map_err(unusable)?;
+    // An ignored variable may be why the settings don't fit together.
+    let refused = |error| warnings.iter().fold(unusable(error), |failure, warning| failure.and(warning));
+    let given = read().map_err(refused)?;
+    let settings = Settings::check(&given).map_err(refused)?;
     make_files_private();
     ignore_terminal_output_stop();
     stderr::start().map_err(|error| {

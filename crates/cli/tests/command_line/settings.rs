@@ -48,7 +48,11 @@ fn the_commands_that_read_settings_warn_of_a_variable_that_is_no_setting() {
     assert!(checked.code == Some(0) && checked.stderr.contains(WARNING), "{checked:?}");
     Background::start(command("server")).until_said(WARNING);
     // The ignored variable may be why they fail.
-    for words in ["config check --replication priority", "backup restore missing --data data"] {
+    for words in [
+        "server --replication priority",
+        "config check --replication priority",
+        "backup restore missing --data data",
+    ] {
         let failed = run(kunci(None, words).env("KUNCI_UNHEARD_OF", "1").current_dir(directory.path()));
         assert!(failed.code != Some(0) && failed.stderr.contains(WARNING), "{failed:?}");
     }
