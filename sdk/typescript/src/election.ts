@@ -2,13 +2,17 @@
 
 import type { Core } from "./core.js";
 import type { LockSpec } from "./engine/engine.js";
-import { hasKind, invalid, KunciError } from "./errors.js";
+import { invalid, KunciError, messageOf, warn } from "./errors.js";
 import { HeldLock } from "./held-lock.js";
 import type { Holding } from "./holding.js";
 import { type Abortable, signalOf } from "./options.js";
-import { runUnder } from "./scope.js";
+import { runScope } from "./scope.js";
+import { steadyNow } from "./timers.js";
 import { refuseGenerator } from "./unfinished.js";
 import { PAUSE_MS } from "./wire/refusal.js";
+
+/** A campaign reports its errors at most this often. */
+const WARN_EVERY_MS = 60_000;
 
 /** The candidate that leads. */
 export interface Leader {
@@ -32,8 +36,8 @@ export class Election {
   }
 
   /**
-   * Waits without limit until this client leads, through every error that may be retried. Releasing the lock
-   * resigns.
+   * Waits without limit until this client leads, through every error that may be retried. Such errors are process
+   * warnings, at most one a minute. Releasing the lock resigns.
    *
    * @throws {@link KunciError} whose `retry` is `never`, as for a closed client or a missing right.
    */
@@ -54,8 +58,10 @@ export class Election {
   }
 
   /**
-   * Campaigns, and runs `body` while this client leads. At a loss, `lock.signal` aborts, and once `body` has
-   * ended, the client campaigns again. It does so too when `body` ends with the error of `lock.check()`.
+   * Campaigns, and runs `body` while this client leads. At a loss, `lock.signal` aborts.
+   *
+   * If the lock is lost or its last `lock.check()` has failed when `body` ends, the client resigns and campaigns again.
+   * Any error of `body` is then a process warning.
    *
    * @example
    * ```ts
@@ -65,19 +71,23 @@ export class Election {
    * ```
    *
    * @returns After resigning: what `body` returned, or `undefined` if `signal` stopped the campaign or `body`.
-   * @throws The body's own error after resigning, or the error of {@link campaign}.
+   * @throws The error of a body that still had its lock, after resigning, or the error of {@link campaign}.
    */
   async run<T>(body: (lock: HeldLock) => T | PromiseLike<T>, options: Abortable = {}): Promise<T | undefined> {
     if (typeof body !== "function") throw invalid("the body isn't a function: expected run(body, options)");
     const signal = signalOf(options);
     refuseGenerator(body);
+    const isStop = (error: unknown) => signal?.aborted && error === signal.reason;
     while (!signal?.aborted) {
       try {
-        return await runUnder(await this.#campaign(signal), signal, body);
+        const { result, lost, hasFailedCheck } = await runScope(await this.#campaign(signal), signal, body);
+        if (result?.status === "fulfilled" && !lost && !hasFailedCheck) return result.value;
+        if (result?.status !== "rejected" || isStop(result.reason)) continue;
+        if (!lost && !hasFailedCheck) throw result.reason;
+        const what = `the leader of ${this.#spec.resource} has lost its lock, and campaigns again`;
+        warn(`${what}; its body failed: ${messageOf(result.reason)}`);
       } catch (error) {
-        const isDeposed = hasKind(error, "lost", "uncertain") && error.resource === this.#spec.resource;
-        const isStopped = signal?.aborted && error === signal.reason;
-        if (!isDeposed && !isStopped) throw error;
+        if (!isStop(error)) throw error;
       }
     }
     return undefined;
@@ -85,11 +95,16 @@ export class Election {
 
   #campaign(signal: AbortSignal | undefined): Promise<Holding> {
     return this.#core.acquire(this.#spec, signal, async (cancellation) => {
-      for (;;) {
+      for (let warnedAt = -Infinity; ; ) {
         try {
           return await this.#core.engine.acquire(this.#spec, cancellation);
         } catch (error) {
+          cancellation.throwIfCancelled();
           if (!(error instanceof KunciError) || error.retry === "never") throw error;
+          if (steadyNow() - warnedAt >= WARN_EVERY_MS) {
+            warnedAt = steadyNow();
+            warn(`the campaign for ${this.#spec.resource} goes on after an error: ${error.message}`);
+          }
           await cancellation.sleep(Math.max(error.retryAfterMs ?? 0, PAUSE_MS));
         }
       }

@@ -1,5 +1,6 @@
 // The library's errors. Each says whether the request took effect, and whether to try again.
 
+import { inspect } from "node:util";
 import type { Loss } from "./lease/state.js";
 
 /**
@@ -137,9 +138,9 @@ export function closed(certainty: Certainty, why = "the client is closed"): Kunc
   return new KunciError(`${why}: connect again`, { kind: "closed", certainty, retry: "never" });
 }
 
-export function timedOut(): KunciError {
+export function timedOut(certainty: Certainty = "not_applied"): KunciError {
   const message = "the wait is over; ask with a longer wait";
-  return new KunciError(message, { kind: "timed_out", certainty: "not_applied", retry: "anytime" });
+  return new KunciError(message, { kind: "timed_out", certainty, retry: "anytime" });
 }
 
 export function leaseEnded(how: Loss): KunciError {
@@ -175,7 +176,9 @@ export function hasKind(error: unknown, ...kinds: ErrorKind[]): error is KunciEr
 }
 
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  if (error instanceof Error) return error.message;
+  // `String` throws for an object without a prototype, and shows nothing of a plain one.
+  return typeof error === "object" ? inspect(error) : String(error);
 }
 
 /** Reports a fault that no caller waits for. */

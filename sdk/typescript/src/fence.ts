@@ -1,5 +1,6 @@
 // Shows a lock's token to the fence in PostgreSQL, MySQL or MariaDB. `docs/fencing.md` describes the fence.
 
+import { failedChecks } from "./checks.js";
 import { invalid, LockLostError } from "./errors.js";
 import { admitInMysql, isMysql, type MysqlConnection, refuseMysqlPool } from "./fence/mysql.js";
 import { admitInPostgres, type PostgresConnection } from "./fence/postgres.js";
@@ -21,7 +22,8 @@ export interface FenceOptions {
  * its commit no earlier one. Call it right after `BEGIN`, before reading anything. `kunci fence postgres install`
  * or `kunci fence mysql install` prepares the database.
  *
- * The database alone decides: this neither reads nor changes the lock's state.
+ * The database alone decides: this neither reads nor changes the lock's state. In an election, a refusal counts as a
+ * failed {@link HeldLock.check}.
  *
  * @throws {@link LockLostError} when a newer token was admitted. Its `reason` is `fenced`, and its `cause` is the
  * database's error. Roll back, and don't retry under this lock.
@@ -44,5 +46,7 @@ export async function fence(
   const cause = isMysql(connection)
     ? await admitInMysql(connection, resources, lock.token)
     : await admitInPostgres(connection, resources, lock.token);
-  if (cause) throw new LockLostError(lock.resource, "fenced", "not_applied", { cause });
+  if (!cause) return;
+  failedChecks.add(lock);
+  throw new LockLostError(lock.resource, "fenced", "not_applied", { cause });
 }

@@ -1,6 +1,7 @@
 // A held lock, as the program sees it.
 
 import { inspect } from "node:util";
+import { failedChecks } from "./checks.js";
 import { resourcesOf } from "./engine/engine.js";
 import { uncertain, warn } from "./errors.js";
 import type { Holding } from "./holding.js";
@@ -63,7 +64,7 @@ export class HeldLock implements AsyncDisposable {
 
   /**
    * How many requests waited at the last renewal, in the longest of the lock's queues. It is 0 before the first
-   * renewal, and always in a session.
+   * renewal, and in a session until the hold limit is near.
    */
   get queueLength(): number {
     return this.#holding.queueLength;
@@ -111,7 +112,12 @@ export class HeldLock implements AsyncDisposable {
    */
   check(): void {
     const { state, remainingMs } = this.#holding.read();
-    if (state !== "held") throw this.#holding.error() ?? uncertain(this.resource, remainingMs);
+    if (state === "held") {
+      failedChecks.delete(this);
+      return;
+    }
+    failedChecks.add(this);
+    throw this.#holding.error() ?? uncertain(this.resource, remainingMs);
   }
 
   /** Resolves with the reason when the lock is lost or released, and keeps the process alive until then. */

@@ -45,13 +45,15 @@ export interface ClientOptions {
   readonly owner?: string | undefined;
   /**
    * The retry timeout, in milliseconds: how long an acquire is retried while servers answer that they are unavailable,
-   * for example during a leader election. The default is 5,000. An acquire that gets no answer fails this long after
-   * its wait, or 5 s after it if that is later.
+   * for example during a leader election. The default is 5,000, and 0 turns these retries off. An acquire that may be in
+   * the queue goes on until its wait is over. One that gets no answer fails this long after its wait, or 5 s after it if
+   * that is later.
    */
   readonly retryTimeoutMs?: number | undefined;
   /**
-   * How long an acquire keeps its place while no server can be reached, as when a single node restarts, in
-   * milliseconds. The default is 0: it fails once every connection was tried.
+   * How long any acquire goes on while no server can be reached, in milliseconds. By default, an acquire that may be in
+   * the queue keeps its place through every outage until its own wait is over, and any other fails once every connection
+   * was tried. With this option, this time and {@link retryTimeoutMs} end a wait in the queue too.
    */
   readonly throughOutagesMs?: number | undefined;
   /**
@@ -248,7 +250,7 @@ export function settingsOf(options: ClientOptions): Settings {
     ),
     owner: checkName("the owner", options.owner ?? defaultOwner(), LABEL_BYTES_MAX),
     retryTimeoutMs: checkMs("retryTimeoutMs", options.retryTimeoutMs ?? RETRY_TIMEOUT_MS_DEFAULT),
-    outageMs: checkMs("throughOutagesMs", options.throughOutagesMs ?? 0),
+    outageMs: options.throughOutagesMs == null ? undefined : checkMs("throughOutagesMs", options.throughOutagesMs),
     allowsBestEffort: bestEffortOf(options),
     usesSessions: checkFlag("sessions", options.sessions) ?? guard !== undefined,
     guard,
@@ -272,7 +274,7 @@ export function specOf(resource: string, options: AcquireOptions, clientOwner: s
       renewEveryMs: renewEveryMs === undefined ? undefined : checkMs("renewEveryMs", renewEveryMs),
       clockStepMs: CLOCK_STEP_MS,
     }),
-    wait: waitMs === Infinity ? waitMs : checkMs("waitMs", waitMs),
+    wait: typeof waitMs === "number" && waitMs > Number.MAX_SAFE_INTEGER ? Infinity : checkMs("waitMs", waitMs),
     lockDelayMs: checkMs("lockDelayMs", lockDelayMs),
     metadata: options.metadata === undefined ? undefined : checkMetadata(options.metadata),
     mode: modeOf(options),

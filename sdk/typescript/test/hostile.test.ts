@@ -71,11 +71,33 @@ describe("a broken server", { concurrency: true }, () => {
     assert.equal((await (await node.client({ retryTimeoutMs: 30_000 })).tryAcquire("r"))?.token, 7);
   });
 
-  test("a wait goes on through an outage under its request id, if the program says so", async (t) => {
-    const tries: string[] = [];
-    const A = ({ line, answer, socket }: Heard) => (tries.push(line) > 8 ? answer("A", GRANT) : socket.destroy());
-    await using _lock = await (await (await fakeNode(t, { A })).client({ throughOutagesMs: 60_000 })).acquire("r");
-    assert.equal(new Set(tries.map((line) => line.split(" ")[4])).size, 1);
+  test("a wait goes on through an outage under its request id, with or without a time for outages", async (t) => {
+    for (const throughOutagesMs of [undefined, 60_000]) {
+      const tries: string[] = [];
+      const A = ({ line, answer, socket }: Heard) => (tries.push(line) > 8 ? answer("A", GRANT) : socket.destroy());
+      await using _lock = await (await (await fakeNode(t, { A })).client({ throughOutagesMs })).acquire("r");
+      assert.equal(new Set(tries.map((line) => line.split(" ")[4])).size, 1);
+    }
+  });
+
+  test("a given time for outages ends a wait in the queue", async (t) => {
+    const node = await fakeNode(t, { A: ({ socket }) => socket.destroy() });
+    const waiting = (await node.client({ throughOutagesMs: 0 })).acquire("r");
+    await assert.rejects(waiting, { kind: "unreachable", certainty: "unknown" });
+  });
+
+  test("a wait that the cluster's time has outlasted after an outage has timed out", async (t) => {
+    let tries = 0;
+    const node = await fakeNode(t, {
+      A: ({ answer }) => tries++ === 0 && answer("E", "code=outcome_unknown applied=unknown"),
+    });
+    const clock = new TestClock();
+    clock.freeze();
+    const waiting = (await node.client({ clock, retryTimeoutMs: 0 })).acquire("r", { waitMs: 100 });
+    await until(() => tries > 1);
+    clock.leap(100);
+    await assert.rejects(waiting, { kind: "timed_out" });
+    await until(() => node.heard("C").length > 0);
   });
 });
 

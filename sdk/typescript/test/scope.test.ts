@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { type HeldLock, LockLostError } from "../src/index.js";
+import { fence, type HeldLock, LockLostError } from "../src/index.js";
 import { TestClock, TestServer } from "../src/testing.js";
 import { fakeNode } from "./support/fake-node.js";
 import { ENGINES, until, untilQueue, warningsOf, work } from "./support/helpers.js";
@@ -119,6 +119,16 @@ test("an election goes on after its own loss, and not after that of another lock
     { resource: "other" },
   );
   assert.equal(await election.leader(), null);
+});
+
+test("an election goes on after a fence has refused its token, and warns of the body's error", async (t) => {
+  const { client } = await start(t);
+  const warnings = warningsOf(t);
+  const stale = Object.assign(new Error("stale"), { code: "KF001" });
+  const database = { query: async (text: string) => text.includes("admit") && Promise.reject(stale) };
+  let terms = 0;
+  assert.equal(await client.election("r").run(async (lock) => (++terms < 2 ? fence(database, lock) : "led")), "led");
+  await until(() => warnings.some((warning) => /campaigns again; its body failed: .*stale/.test(warning)));
 });
 
 test("an election that is aborted resigns and returns", async (t) => {

@@ -21,6 +21,13 @@ import type { Session } from "./session.js";
 
 type CellAnswer = KeptLease | KunciError | NotHere;
 
+/** The pause of a waiter during an outage. A new leader keeps its turn for 2 s. */
+const OUTAGE_PAUSE_MS = 500;
+/** A server may drop an absent waiter just as its repeat arrives, and then answers within this time. */
+const DROPPED_WITHIN_MS = 1_000;
+/** How long a cell without a leader may take to redirect. */
+const REDIRECT_WITHIN_MS = 1_000;
+
 export class Acquisition {
   readonly #cells: Cells;
   readonly #spec: LockSpec;
@@ -28,6 +35,10 @@ export class Acquisition {
   /** The cells that may have the current request, and what each was sent. */
   readonly #inDoubt = new Map<Cell, AcquireRequest>();
   #hasLostSession = false;
+  /** Whether this wait may have been in a queue, under any of its request ids. */
+  #hasQueued = false;
+  /** Whether the server has dropped the current request while this client was away. */
+  #wasDropped = false;
 
   constructor(cells: Cells, spec: LockSpec, cancellation: Cancellation) {
     this.#cells = cells;
@@ -43,6 +54,7 @@ export class Acquisition {
       const result = await this.#askAnew(restOf(this.#spec.wait, askedAt - beganAt));
       if (!(result instanceof KunciError)) return result;
       if (!this.#mayBeginAnew(result, requests)) throw result;
+      this.#hasQueued ||= result.kind === "timed_out";
       if (clock.now() - askedAt < PAUSE_MS) await this.#cancellation.sleep(PAUSE_MS);
     }
   }
@@ -59,7 +71,8 @@ export class Acquisition {
     const { wait, requestId } = this.#spec;
     if (requestId !== undefined) return false;
     if (wait === "try") return kind === "lease_ended" && this.#hasLostSession && requests === 1;
-    // The lease was granted while no connection was up, or the policy's longest wait is over.
+    if (kind === "cancelled") return this.#wasDropped;
+    // The lease or the session has ended while no connection was up, or a cluster at level 8 has ended a long wait.
     return kind === "lease_ended" || (kind === "timed_out" && wait === Infinity);
   }
 
@@ -69,14 +82,8 @@ export class Acquisition {
     const { ttlMs } = timing;
     const request = { op: "A", resource, owner, requestId, ttlMs, wait, lockDelayMs, metadata, mode, also } as const;
     if (also) checkLength(request);
-    const { clock } = this.#cells.home.links;
-    let askedAt: number | undefined;
     try {
-      return await new Routing(this.#cells, resource, this.#cancellation, wait === "try" ? 0 : wait).run((cell) => {
-        const rest = askedAt === undefined ? request : afterWaiting(request, clock.now() - askedAt);
-        askedAt ??= clock.now();
-        return this.#wantsSession(request) ? this.#askInSession(cell, rest) : this.#ask(cell, rest);
-      });
+      return await this.#askThroughOutages(request);
     } catch (error) {
       // The last cell's error doesn't know of earlier tries.
       const isTooSure = hasKind(error, "unreachable", "unavailable") && error.certainty === "not_applied";
@@ -90,6 +97,45 @@ export class Acquisition {
     }
   }
 
+  /** Repeats a request that may be in a queue under its id, until it is decided or its wait is over. */
+  async #askThroughOutages(request: AcquireRequest): Promise<KeptLease | KunciError> {
+    const { links, settings } = this.#cells.home;
+    const beganAt = links.clock.now();
+    const rest = () => afterWaiting(request, links.clock.now() - beganAt);
+    if (request.wait === "try" || settings.outageMs !== undefined) return this.#askOwner(request);
+    for (let repeats = 0; ; repeats++) {
+      let failure: KunciError;
+      try {
+        const result = await this.#askOwner(repeats === 0 ? request : rest());
+        if (!(result instanceof KunciError) || !this.#hasQueued || !isTemporary(result)) return result;
+        failure = result;
+      } catch (error) {
+        if (!this.#hasQueued || !hasKind(error, "unreachable", "unavailable")) throw error;
+        failure = error;
+      }
+      const [cell = this.#cells.entry] = this.#inDoubt.keys();
+      const leftMs = beganAt + request.wait - links.clock.now();
+      if (leftMs > 0) {
+        await this.#cancellation.sleep(Math.min(OUTAGE_PAUSE_MS, leftMs), cell.links.onNewLeader);
+        continue;
+      }
+      // The server's time stood still during the outage, so a cluster that is back still has the request waiting.
+      const isBack = repeats > 0 && failure.kind === "unreachable" && cell.links.has("up");
+      throw isBack ? timedOut("unknown") : failure;
+    }
+  }
+
+  #askOwner(request: AcquireRequest): Promise<KeptLease | KunciError> {
+    const { resource, wait } = request;
+    const { clock } = this.#cells.home.links;
+    let askedAt: number | undefined;
+    return new Routing(this.#cells, resource, this.#cancellation, wait === "try" ? 0 : wait).run((cell) => {
+      const rest = askedAt === undefined ? request : afterWaiting(request, clock.now() - askedAt);
+      askedAt ??= clock.now();
+      return this.#wantsSession(request) ? this.#askInSession(cell, rest) : this.#ask(cell, rest);
+    });
+  }
+
   #wantsSession(request: AcquireRequest): boolean {
     // Another process may repeat an id that the program chose, and couldn't keep this client's session.
     if (!this.#cells.home.settings.usesSessions || this.#spec.requestId !== undefined) return false;
@@ -99,9 +145,17 @@ export class Acquisition {
   async #askInSession(cell: Cell, request: AcquireRequest): Promise<CellAnswer> {
     const { sessions, links } = cell;
     const askedAt = links.clock.now();
+    // A request belongs to the session in which it was first sent.
+    const earlier = this.#inDoubt.get(cell)?.session;
+    if (earlier && !sessions.find(earlier)) {
+      this.#hasLostSession = true;
+      return leaseEnded("deadline");
+    }
     const session = await sessions.get(this.#spec.timing, this.#cancellation);
     const rest = afterWaiting(request, links.clock.now() - askedAt);
     if (session instanceof KunciError) {
+      const notHere = session.kind === "unavailable" && (await this.#askForRedirect(cell));
+      if (notHere) return notHere;
       if (session.kind === "unreachable" || session.kind === "unavailable") throw session;
       this.#hasLostSession = session.kind === "lease_ended";
       return session;
@@ -111,11 +165,24 @@ export class Acquisition {
     return result;
   }
 
+  /** A cell without a leader begins no session, but still redirects a request that has a name. */
+  async #askForRedirect({ links }: Cell): Promise<NotHere | undefined> {
+    if (links.cluster.federation === undefined) return undefined;
+    const round = new Round(links, { op: "Q", resource: this.#spec.resource }, REDIRECT_WITHIN_MS);
+    try {
+      const attempt = await round.attempt(this.#cancellation);
+      return attempt.type === "decided" ? NotHere.from(attempt.outcome) : undefined;
+    } finally {
+      round.end();
+    }
+  }
+
   async #ask(cell: Cell, request: AcquireRequest, session?: Session): Promise<CellAnswer> {
     const { links, settings } = cell;
     const { wait } = request;
     const round = new Round(links, request, answerWithinMs(wait));
     const retries = new Retries(settings.retryTimeoutMs);
+    if (this.#hasQueued && this.#inDoubt.has(cell)) retries.unanswered();
     let isKeptOrReleased = false;
     let mayGoElsewhere = false;
     try {
@@ -123,6 +190,9 @@ export class Acquisition {
       if (outcome === BEST_EFFORT) return bestEffort(retries.certainty);
       if (outcome.type !== "refused" || outcome.certainty === "unknown") retries.certainty = "unknown";
       if (outcome.type === "refused") {
+        // An operator's cancel reaches a request that is waiting, and so comes later than the answer to its repeat.
+        const isAtOnce = outcome.isRepeated || links.clock.now() - sentAt < DROPPED_WITHIN_MS;
+        this.#wasDropped = retries.mayBeQueued && isAtOnce;
         const how = sessionEndingOf(outcome);
         if (how) session?.lose(how);
         const notHere = NotHere.from(outcome);
@@ -130,6 +200,7 @@ export class Acquisition {
         return notHere ?? errorOf(outcome);
       }
       if (outcome.type !== "granted") throw wrongAnswer();
+      this.#hasQueued = true;
       const lease = session ? this.#join(cell, outcome, session) : await this.#keep(cell, outcome, sentAt);
       isKeptOrReleased = session !== undefined || !(lease instanceof KunciError);
       return lease;
@@ -138,6 +209,7 @@ export class Acquisition {
       throw error;
     } finally {
       round.end();
+      this.#hasQueued ||= retries.mayBeQueued;
       if (isKeptOrReleased) this.#inDoubt.clear();
       // Even after a refusal, an earlier try without an answer may still reach a server.
       else if (retries.certainty === "unknown") this.#inDoubt.set(cell, request);
@@ -193,6 +265,11 @@ export class Acquisition {
       round.end();
     }
   }
+}
+
+/** Returns whether the server asks for the same request again later, as at a limit on the rate. */
+function isTemporary({ kind, retry }: KunciError): boolean {
+  return kind === "refused" && retry === "after";
 }
 
 /** Redirects, a move and the begin of a session count towards the wait, but the request is sent even after its end. */

@@ -174,7 +174,7 @@ export class Cell {
     const cancellation = caller?.child() ?? new Cancellation();
     const round = new Round(this.links, request, ANSWER_WITHIN_MS);
     // A probe comes before an acquire, so it must outlast the same outages.
-    const { retryTimeoutMs, outageMs } = this.settings;
+    const { retryTimeoutMs, outageMs = 0 } = this.settings;
     const budgetMs = isCloseProbe(request) ? Math.max(BUDGET_MS, retryTimeoutMs, outageMs) : BUDGET_MS;
     const retries = new Retries(budgetMs);
     const giveUpAt = steadyNow() + budgetMs;

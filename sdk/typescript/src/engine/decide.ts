@@ -27,7 +27,7 @@ export function answerWithinMs(wait: Wait): number {
 }
 
 /** Throws when the retry timeout is over, when no server can be reached, or at the cancellation. */
-export async function decide(asking: Asking, { retryTimeoutMs, outageMs }: Settings): Promise<Decided> {
+export async function decide(asking: Asking, { retryTimeoutMs, outageMs = 0 }: Settings): Promise<Decided> {
   const { round, retries, wait, cancellation } = asking;
   // A single slow try may have been a wait in the queue, but all tries together have a limit.
   const giveUpAt = steadyNow() + (wait === "try" ? 0 : wait) + retryTimeoutMs + outageMs;
@@ -43,7 +43,7 @@ export async function decide(asking: Asking, { retryTimeoutMs, outageMs }: Setti
       retries.certainty = "unknown";
       throw reason;
     });
-    if (round.wasResent) retries.certainty = "unknown";
+    if (round.wasResent) retries.unanswered();
     if (attempt.type === "decided") return attempt;
     const now = steadyNow();
     const mayHaveArrived = attempt.type === "passing" || (attempt.type === "failed" && attempt.mayBeSent);
@@ -52,6 +52,7 @@ export async function decide(asking: Asking, { retryTimeoutMs, outageMs }: Setti
       mayBeCut = true;
     }
     if (attempt.type !== "none_left") retries.note(attempt);
+    if (wait !== "try" && retries.mayBeQueued) round.links.hurry();
     if (attempt.type === "failed" && hasTimeAfter(0)) continue;
     if (attempt.type === "failed" || now >= giveUpAt) throw retries.error();
     if (attempt.type === "passing") mayBeCut = true;

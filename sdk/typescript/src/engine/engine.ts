@@ -14,7 +14,8 @@ import type { Mode, Recipient, SessionProof, Wait } from "../wire/request.js";
 export interface Settings extends LinkSettings {
   readonly owner: string;
   readonly retryTimeoutMs: number;
-  readonly outageMs: number;
+  /** Without it, only a wait that may be in the queue outlasts an outage. */
+  readonly outageMs: number | undefined;
   readonly usesSessions: boolean;
   /** The secret with which this process's guardian ends its sessions. */
   readonly guard: string | undefined;
@@ -62,7 +63,7 @@ export interface SessionFacts {
 export interface KeptLease {
   readonly names: LeaseNames;
   readonly facts: LeaseFacts;
-  /** The session whose facts the lease has now. Once it is final or lost, it has its own. */
+  /** The session whose facts the lease has now. Near its hold limit, and once it is lost, it has its own. */
   readonly follows?: SessionFacts | undefined;
   /** How many waited at the last renewal. */
   readonly queueLength: number;

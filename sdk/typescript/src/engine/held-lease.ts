@@ -64,14 +64,16 @@ export class HeldLease implements KeptLease, Renewable {
     this.follows = undefined;
     if (facts.lost) this.#context.remove(this.key);
     this.onChange?.();
+    // A renewal without an answer may have raised the limit, and further keeps would hold this lease for nobody.
+    if (facts.lost === "deadline") this.session?.lose("deadline");
   }
 
   lose(how: Loss): void {
     this.note({ ...this.facts, lost: how });
   }
 
-  /** Gives a lease in a session a deadline of its own, which no keep extends. */
-  makeFinal(term: Term): void {
-    this.note(this.#context.keeper.keep(this, { ...term, isFinal: true }));
+  /** Gives a lease in a session its own deadline and renewals. Only their answers tell of a raised hold limit. */
+  renewSingly(term: Term): void {
+    this.note(this.#context.keeper.keep(this, term, "at_once"));
   }
 }

@@ -55,9 +55,10 @@ export class Keeper {
   }
 
   /** Returns the first facts. */
-  keep(kept: Renewable, { sentAt, remainingMs, isFinal }: Term): LeaseFacts {
+  keep(kept: Renewable, { sentAt, remainingMs, isFinal }: Term, first: "in_time" | "at_once" = "in_time"): LeaseFacts {
     const { key, timing } = kept;
-    const facts = this.#renewer.keep(key, { sentAt, remainingMs, isFinal, timing, jitter: Math.random() * 1_000 });
+    const jitter = Math.random() * 1_000;
+    const facts = this.#renewer.keep(key, { sentAt, remainingMs, isFinal, timing, jitter, isDue: first === "at_once" });
     this.#kept.set(key, kept);
     this.#setTimer();
     return facts;

@@ -49,7 +49,8 @@ export class Leases implements LeaseContext {
    * The whole session is lost then, because further keeps would hold this lease for nobody.
    */
   forget(key: number): void {
-    this.#byKey.get(key)?.follows?.lose("deadline");
+    const lease = this.#byKey.get(key);
+    if (lease && !lease.facts.isFinal) lease.session?.lose("deadline");
     this.remove(key);
   }
 

@@ -9,6 +9,8 @@ const PAUSE_MS_MAX = 1_000;
 export class Retries {
   /** Whether the request may have taken effect so far. It never goes back to `not_applied`. */
   certainty: Certainty = "not_applied";
+  /** Whether a try may have reached the queue: it was sent, and wasn't refused with `applied=no`. */
+  mayBeQueued = false;
   readonly #limitMs: number;
   #refusedSince: number | undefined;
   #aloneSince: number | undefined;
@@ -21,14 +23,20 @@ export class Retries {
 
   note(attempt: Failed | Passing): void {
     if (attempt.type === "failed") {
-      if (attempt.mayBeSent) this.certainty = "unknown";
+      if (attempt.mayBeSent) this.unanswered();
       // The program can act on the failure of an address that it gave, so a learned one doesn't replace that.
       if (!attempt.isLearned || this.#lastFailure?.isLearned !== false) this.#lastFailure = attempt;
     } else {
-      if (attempt.refusal.certainty === "unknown") this.certainty = "unknown";
+      if (attempt.refusal.certainty === "unknown") this.unanswered();
       this.#aloneSince = undefined;
       this.#lastPassing = attempt;
     }
+  }
+
+  /** A try was sent, and its outcome isn't known. */
+  unanswered(): void {
+    this.certainty = "unknown";
+    this.mayBeQueued = true;
   }
 
   /** A try took so long that the request may have waited in the queue. Earlier failures no longer count. */

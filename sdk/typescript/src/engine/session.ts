@@ -89,7 +89,7 @@ export class Session implements Renewable, SessionFacts {
   add(lease: HeldLease, { lostCount, endAgeMs }: SessionGrant): void {
     this.#members.set(lease, { lease, lostCount, endAgeMs });
     const leftMs = endAgeMs - this.#term.ageMs;
-    if (leftMs < this.#term.remainingMs && !this.loss) lease.makeFinal({ ...this.#term, remainingMs: leftMs });
+    if (leftMs < this.#term.remainingMs && !this.loss) lease.renewSingly({ ...this.#term, remainingMs: leftMs });
   }
 
   remove(lease: HeldLease): void {
@@ -166,13 +166,13 @@ export class Session implements Renewable, SessionFacts {
     return this.#links.clock.now();
   }
 
-  /** Makes the leases final whose hold limit comes before the end of the new term. */
+  /** The leases whose hold limit comes before the end of the new term are renewed singly from now on. */
   #advanceTo(term: SessionTerm): void {
     for (const { lease, endAgeMs } of this.#members.values()) {
       if (endAgeMs - term.ageMs >= term.remainingMs || !lease.follows) continue;
       const last = { ...term, remainingMs: endAgeMs - term.ageMs };
       // As after any renewal, the later of two deadlines is right.
-      lease.makeFinal(this.#isLater(last, this.#term) ? last : this.#term);
+      lease.renewSingly(this.#isLater(last, this.#term) ? last : this.#term);
     }
     this.#term = term;
   }

@@ -55,7 +55,7 @@ export class HttpApi {
         if (attempt.type === "passing") passing = attempt;
         retries.note(attempt);
       }
-      if (!passing) retries.outlast(this.#settings.outageMs, steadyNow());
+      if (!passing) retries.outlast(this.#settings.outageMs ?? 0, steadyNow());
       await sleep(passing ? retries.pauseAfter(passing, steadyNow()) : PAUSE_MS, get.signal);
     }
   }

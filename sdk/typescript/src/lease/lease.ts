@@ -17,6 +17,8 @@ export interface Granted extends Term {
   readonly timing: Timing;
   /** 0 to 1,000, so that leases that began together aren't renewed together. */
   readonly jitter: number;
+  /** Whether the first renewal is due at once. */
+  readonly isDue?: boolean;
 }
 
 /** A try without a result: one of so many connections gave no answer, or a server can't decide now. */
@@ -51,7 +53,7 @@ export class Lease {
     const doubtAt = Math.min(sentAt + timing.doubtAfterMs, deadline);
     this.facts = { deadline, doubtAt, isFailing: false, isFinal, lost: undefined };
     // A repeated grant has less than its TTL left, and is renewed sooner.
-    this.renewAt = sentAt + Math.min(this.#renewEveryMs, remainingMs / 3);
+    this.renewAt = granted.isDue ? sentAt : sentAt + Math.min(this.#renewEveryMs, remainingMs / 3);
   }
 
   /** When the state changes by time alone. */

@@ -2,6 +2,7 @@
 
 import type { Clock } from "../clock.js";
 import { unreachable } from "../errors.js";
+import { startTimer, steadyNow } from "../timers.js";
 import type { Announcement, LeaseEnded } from "../wire/answer.js";
 import type { AccessTokenSource } from "./access-token.js";
 import { ClusterView } from "./cluster-view.js";
@@ -12,6 +13,10 @@ import type { TlsFiles } from "./tls.js";
 
 /** The most addresses that are taken from redirects. A cluster has fewer members. */
 const REDIRECTED_MAX = 16;
+/** A new leader keeps a waiter's turn for 2 s, so during an outage broken connections are tried this often. */
+const HURRY_EVERY_MS = 500;
+/** This is longer than a try at a silent node takes. */
+const HURRY_FOR_MS = 5_000;
 /** The smallest rank is chosen. A node that doesn't lead has one more, or two with an old term. */
 const RANKS: Record<Health, number> = { up: 0, connecting: 3, down: 6 };
 
@@ -53,6 +58,8 @@ export class Links {
   readonly #isHome: boolean;
   #givenCount: number;
   #turn = 0;
+  #hurriesUntil = 0;
+  #hurryTimer: NodeJS.Timeout | undefined;
   #onChange: (() => void) | undefined;
 
   constructor(settings: LinkSettings, shared: SharedByCells, leaseEnded: (ended: LeaseEnded) => void) {
@@ -156,7 +163,14 @@ export class Links {
     return this.#best([...this.#links, ...this.#members.links].filter(leads)) ?? this.#add(leader);
   }
 
+  /** A waiter has lost its connection. For a while, every broken one is tried often, however many waiters ask. */
+  hurry(): void {
+    this.#hurriesUntil = steadyNow() + HURRY_FOR_MS;
+    this.#hurryTimer ??= startTimer(HURRY_EVERY_MS, () => this.#connectBroken());
+  }
+
   close(): void {
+    clearTimeout(this.#hurryTimer);
     this.#members.forget();
     for (const link of this.#links) link.close();
   }
@@ -167,6 +181,12 @@ export class Links {
     const isMixed = this.#links.some(isOfOtherCell) && !this.#links.every(isOfOtherCell);
     const own = isMixed ? this.#links.filter((link) => !link.isOfOtherCell) : this.#links;
     return learned.length === 0 ? own : [...own, ...learned.filter((link) => link.isInReach)];
+  }
+
+  #connectBroken(): void {
+    for (const link of [...this.#links, ...this.#members.links]) if (!link.isOfOtherCell) link.connectSoon();
+    const goesOn = steadyNow() < this.#hurriesUntil;
+    this.#hurryTimer = goesOn ? startTimer(HURRY_EVERY_MS, () => this.#connectBroken()) : undefined;
   }
 
   #followTerm(next: Announcement): void {

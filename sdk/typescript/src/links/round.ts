@@ -53,7 +53,7 @@ export class Round {
   wasResent = false;
   /** No call is waited for beyond this time of {@link steadyNow}. */
   endsAt: number = Infinity;
-  readonly #links: Links;
+  readonly links: Links;
   readonly #request: LeaderRequest;
   readonly #withinMs: number;
   #tried: Link[] = [];
@@ -66,7 +66,7 @@ export class Round {
 
   /** The next connection is tried when an answer takes longer than `withinMs`. */
   constructor(links: Links, request: LeaderRequest, withinMs: number) {
-    this.#links = links;
+    this.links = links;
     this.#request = request;
     this.#withinMs = withinMs;
   }
@@ -79,7 +79,7 @@ export class Round {
   attempt(cancellation?: Cancellation): Promise<Attempt> {
     const start = (resolve: (attempt: Attempt) => void) => {
       this.#resolve = resolve;
-      const link = this.#hasLateSuccess ? undefined : this.#links.pick(this.#tried);
+      const link = this.#hasLateSuccess ? undefined : this.links.pick(this.#tried);
       if (link) this.#send(link, 0);
       else this.#settle({ type: "none_left" });
     };
@@ -93,7 +93,7 @@ export class Round {
 
   /** Sleeps until the time is over, or a new leader was announced since the last call. */
   async pause(ms: number, cancellation: Cancellation): Promise<void> {
-    const { cluster, onNewLeader } = this.#links;
+    const { cluster, onNewLeader } = this.links;
     if (this.#announcement === cluster.announcement) await cancellation.sleep(ms, onNewLeader);
     this.#announcement = cluster.announcement;
   }
@@ -110,19 +110,19 @@ export class Round {
   }
 
   #send(link: Link, redirects: number): void {
-    const hop = { link, redirects, sentAt: this.#links.clock.now() };
+    const hop = { link, redirects, sentAt: this.links.clock.now() };
     const call: Call = new Call(this.#request, (event) => {
       if (call === this.#current) this.#heard(call, hop, event);
       else this.#heardLate(call, hop, event);
     });
     this.#tried.push(link);
     this.#current = call;
-    this.#announcement = this.#links.cluster.announcement;
+    this.#announcement = this.links.cluster.announcement;
     link.send(call, Math.min(this.#withinMs, Math.max(this.endsAt - steadyNow(), 0)));
   }
 
   #heard(call: Call, hop: Hop, event: CallEvent): void {
-    const { cluster } = this.#links;
+    const { cluster } = this.links;
     const { isLearned } = hop.link;
     this.#current = undefined;
     if (event.type === "late" && this.#lateCalls.push(call) > LATE_CALLS_MAX) this.#lateCalls.shift()?.withdraw();
@@ -147,7 +147,7 @@ export class Round {
     this.#lateCalls = this.#lateCalls.filter((other) => other !== call);
     if (event.type !== "answered") return;
     if (event.outcome.type === "moved") {
-      this.#links.cluster.leads(event.outcome.leader, hop.link);
+      this.links.cluster.leads(event.outcome.leader, hop.link);
       return;
     }
     const attempt = this.#check(hop, event.outcome);
@@ -161,20 +161,20 @@ export class Round {
   #resend(failed: Failed, redirects: number): void {
     this.wasResent ||= failed.mayBeSent;
     this.beginAnew();
-    const link = this.#links.pick(this.#tried);
+    const link = this.links.pick(this.#tried);
     if (link && redirects <= REDIRECTS_MAX) this.#send(link, redirects);
     else this.#settle(failed);
   }
 
   #follow(leader: string, redirects: number): void {
-    const link = this.#links.follow(leader, this.#tried);
+    const link = this.links.follow(leader, this.#tried);
     if (link && redirects <= REDIRECTS_MAX) this.#send(link, redirects);
     else this.#settle(noLeader(`redirects don't lead to the leader; the last one named ${leader}`, PAUSE_MS));
   }
 
   /** Tells a decision from a passing refusal, and notes what the answer says about the leader. */
   #check({ link, sentAt }: Hop, outcome: Outcome): Decided | Passing {
-    const { cluster } = this.#links;
+    const { cluster } = this.links;
     const afterMs = outcome.type === "refused" ? pauseOf(outcome) : undefined;
     if (outcome.type !== "refused" || afterMs === undefined) {
       // A node that knows no leader redirects to another cell too.

@@ -101,7 +101,10 @@ const RESULTS: Record<string, Result> = {
   R: { ops: "R", read: (fields) => ({ type: "released", isRepeated: fields.flag("already") }) },
   C: {
     ops: "AC",
-    read: (_, op) => (op === "C" ? { type: "cancelled" } : noGrant("cancelled", "the request was cancelled")),
+    read: (fields, op) =>
+      op === "C"
+        ? { type: "cancelled" }
+        : { ...noGrant("cancelled", "the request was cancelled"), isRepeated: fields.flag("repeated") },
   },
   T: { ops: "A", read: () => noGrant("timed_out", "the wait is over; ask with a longer wait") },
   H: { ops: "A", read: (fields) => ({ ...noGrant("held", "the resource is held"), current: currentLease(fields) }) },

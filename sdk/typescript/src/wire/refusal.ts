@@ -32,6 +32,8 @@ export interface Refusal {
   readonly reason?: string | undefined;
   /** When to ask again. */
   readonly retryMs?: number | undefined;
+  /** Whether a request was cancelled before this try of it arrived. */
+  readonly isRepeated?: boolean;
   readonly redirect?: Redirect | undefined;
   /** The lease for which a try was refused. */
   readonly current?: Pick<HeldStatus, "holder" | "token" | "remainingMs" | "queueLength">;
