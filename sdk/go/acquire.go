@@ -22,6 +22,9 @@ const requestIDBytes = 16
 //
 // The context bounds the wait, not the lock. The caller has to call [Lock.Release].
 //
+// A request that may be in the queue keeps its place through every outage, until its wait is over. One that has reached
+// no queue fails after the [RetryTimeout].
+//
 // The usual errors are [ErrTimedOut], [ErrCancelled], [ErrUnreachable], [ErrUnavailable] and [ErrInvalid].
 // After an error, the client leaves the queue and releases any grant in the background; see [RequestID]
 // for the exception.
@@ -50,14 +53,19 @@ func (c *Client) acquire(ctx context.Context, p *plan) (*Lock, *Error) {
 		askedAt := c.clock.Now()
 		lock, err := c.request(ctx, *p)
 		// Even a try goes on once in a new session, since it has learned nothing about the resource.
-		if err == nil || !(p.goesOnAfter(err) || first && err.sessionLost) {
+		if err == nil || !(p.goesOnAfter(err, first) || first && err.sessionLost) {
 			return lock, err
 		}
-		if c.clock.Now()-askedAt < wire.Pause {
+		if isOutage(err) {
+			if p.Wait > 0 && c.clock.Now()-askedAt+waiterTriesEvery >= p.Wait {
+				return nil, err
+			}
+			sleep(ctx, max(waiterTriesEvery-(c.clock.Now()-askedAt), wire.Pause))
+		} else if c.clock.Now()-askedAt < wire.Pause {
 			sleep(ctx, wire.Pause)
 		}
 		if ctx.Err() != nil {
-			return nil, interrupted(ctx, NotApplied)
+			return nil, interrupted(ctx, err.Certainty)
 		}
 		if !p.spend(c.clock.Now() - askedAt) {
 			return nil, timedOut()
@@ -65,13 +73,14 @@ func (c *Client) acquire(ctx context.Context, p *plan) (*Lock, *Error) {
 	}
 }
 
-// goesOnAfter reports whether the acquire should continue under a new request id after this error: the policy's longest
-// wait is over, or the lease was granted while no connection was up and has ended since.
-func (p *plan) goesOnAfter(err *Error) bool {
+// goesOnAfter reports whether the acquire should continue under a new request id after this error: the cluster has
+// dropped the request, its session or its lease has ended, or a cluster below feature level 9 has ended a wait without
+// a limit. Only the first request of a wait fails when it reaches no queue.
+func (p *plan) goesOnAfter(err *Error, first bool) bool {
 	if p.Try || p.RequestID != "" {
 		return false
 	}
-	return err.Kind == ErrLeaseEnded || err.Code == "timed_out" && p.Wait == 0
+	return err.dropped || err.Kind == ErrLeaseEnded || err.Code == "timed_out" && p.Wait == 0 || !first && isOutage(err)
 }
 
 // request acquires under one request id, at the cell that owns the resource.
@@ -146,12 +155,17 @@ func (c *cell) requestHere(ctx context.Context, p *plan, open openRequests) (loc
 	if err := c.enterSession(ctx, p); err != nil {
 		return nil, c.redirectOr(ctx, p.Key, err)
 	}
-	tries := newRetries(c.retryTimeout)
+	tries, waitEndsAt := newRetries(c.retryTimeout), endOfWait(&p.Request, time.Now())
 	reply, err := c.decide(ctx, &p.Request, &tries)
 	if reply.Answer == links.BestEffortRefusal {
 		err = bestEffort(tries.certainty)
 	} else if err == nil {
-		lock, err = c.handOut(ctx, p, reply)
+		lock, err = c.handOut(ctx, p, reply, waitEndsAt)
+	}
+	if err != nil && err.Code == "cancelled" {
+		// A request that was dropped while the client was away is answered from the record. An operator's cancel of
+		// a waiting request isn't.
+		err.dropped = tries.mayBeQueued && reply.Repeated
 	}
 	if err == nil {
 		// No cell may get a cancel now. One from which the name has moved would answer it with this very grant.
@@ -179,7 +193,7 @@ func (p *plan) cancel() *wire.Request {
 	return &wire.Request{Op: wire.Cancel, Key: p.Key, Owner: p.Owner, RequestID: p.RequestID}
 }
 
-func (c *cell) handOut(ctx context.Context, p *plan, reply links.Reply) (_ *Lock, err *Error) {
+func (c *cell) handOut(ctx context.Context, p *plan, reply links.Reply, waitEndsAt time.Time) (_ *Lock, err *Error) {
 	if p.session != nil {
 		return c.handOutInSession(ctx, p, reply)
 	}
@@ -191,7 +205,7 @@ func (c *cell) handOut(ctx context.Context, p *plan, reply links.Reply) (_ *Lock
 	// After a wait the client doesn't know when the lease began, and a repeated grant may have little
 	// time left. A renewal gives the lease its full time and an exact deadline.
 	if c.clock.Now()-grant.SentAt > p.timing.Margin() || grant.Remaining < p.TTL/2 {
-		if grant, err = c.renewFirst(ctx, l); err != nil {
+		if grant, err = c.renewFirst(ctx, l, waitEndsAt); err != nil {
 			return nil, err
 		}
 	}
@@ -199,19 +213,22 @@ func (c *cell) handOut(ctx context.Context, p *plan, reply links.Reply) (_ *Lock
 	return l, nil
 }
 
-// renewFirst renews a lease before the caller gets it. It retries until the lease or the retry timeout ends.
-func (c *cell) renewFirst(ctx context.Context, l *Lock) (renewer.Renewed, *Error) {
+// renewFirst renews a lease before the caller gets it. It retries until the lease or the retry timeout ends, and
+// during an outage until the wait is over.
+func (c *cell) renewFirst(ctx context.Context, l *Lock, waitEndsAt time.Time) (renewer.Renewed, *Error) {
 	giveUpAt := time.Now().Add(min(l.timing.TTL, c.retryTimeout))
 	round := c.pool.Start(ctx, l.request(wire.Renew), l.timing.AnswerWithin)
 	defer round.Close()
 	for tries := 1; ctx.Err() == nil; tries++ {
-		switch result := l.renewalResult(round.Try()).(type) {
+		reply, outage := round.Try()
+		switch result := l.renewalResult(reply, outage).(type) {
 		case renewer.Renewed:
 			return result, nil
 		case renewer.Ended:
 			return renewer.Renewed{}, leaseEnded(Reason(result.Reason))
 		case renewer.Failed:
-			if time.Now().After(giveUpAt) && ctx.Err() == nil {
+			waitsOn := outage != nil && time.Now().Before(waitEndsAt)
+			if !waitsOn && time.Now().After(giveUpAt) && ctx.Err() == nil {
 				return renewer.Renewed{}, &Error{
 					Kind: ErrUnreachable, Certainty: Unknown, Retry: RetryAnytime,
 					detail: "the lock was granted, and no server has answered since",

@@ -38,7 +38,7 @@ func Connect(ctx context.Context, config Config) (*Client, error) { return Conne
 // ConnectWith is like [Connect], and also takes [RetryTimeout], [Sessions], [Discover] and [Observe].
 func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Client, error) {
 	guard := findGuard()
-	o := clientOptions{sessions: guard != "", discover: true}
+	o := clientOptions{sessions: guard != "", discover: true, retryTimeout: retryTimeoutDefault}
 	for _, set := range opts {
 		set(&o)
 	}
@@ -49,8 +49,7 @@ func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Cli
 	if ctx.Err() != nil {
 		return nil, interrupted(ctx, NotApplied)
 	}
-	c := &Client{owner: config.Owner, clock: config.Clock, logger: config.Logger}
-	c.retryTimeout = cmp.Or(o.retryTimeout, retryTimeoutDefault)
+	c := &Client{owner: config.Owner, clock: config.Clock, logger: config.Logger, retryTimeout: o.retryTimeout}
 	c.sessions, c.guard, connections.Discover = o.sessions, &guard, o.discover
 	c.hooks, c.silenceMax = o.hooks, silenceMax
 	c.cells = newCells(c, connections)
@@ -87,14 +86,16 @@ func (c *Client) Close() error {
 	return nil
 }
 
-func (c *Client) warn(message, resource string, err *Error) {
+func (c *Client) warn(message, resource string, err error) {
 	c.log(slog.LevelWarn, message, "resource", resource, "error", err)
 }
 
 // log drops a panic of the logger, which would end the process on a goroutine where the program can't recover it.
 func (c *Client) log(level slog.Level, message string, attributes ...any) {
+	defer func() { recover() }()
 	if c.logger != nil {
-		defer func() { recover() }()
 		c.logger.Log(context.Background(), level, message, attributes...)
+	} else if level >= slog.LevelWarn {
+		slog.Log(context.Background(), level, "kunci: "+message, attributes...)
 	}
 }

@@ -76,7 +76,7 @@ func TestOptionsThatCannotWorkAreRefusedBeforeAnythingIsSent(t *testing.T) {
 	for words, err := range map[string]error{
 		"TTL of 30ns":        with(kunci.TTL(30)),
 		"TryAcquire":         with(kunci.Wait(0)),
-		"out of range":       with(kunci.Wait(math.MaxInt64)),
+		"out of range":       with(kunci.TTL(math.MaxInt64)),
 		"lock-delay of -1ns": with(kunci.LockDelay(-1)),
 		"every 0s":           with(kunci.RenewEvery(0)),
 		"0 bytes":            with(kunci.RequestID("")),
@@ -113,15 +113,24 @@ func TestAClosingTimeWithoutAUnitIsRefusedAndTheLockIsReleased(t *testing.T) {
 	says(t, node.got("R"), leaseID)
 }
 
-func TestARetryTimeoutWithoutAUnitIsRefusedAndOneNanosecondMeansNoRetries(t *testing.T) {
+func TestARetryTimeoutWithoutAUnitIsRefusedAndZeroMeansNoRetries(t *testing.T) {
 	t.Parallel()
 	node := startNode(t, script{"A": "E A KEY code=no_leader applied=no TAG\n"})
 	_, err := kunci.ConnectWith(background, kunci.Config{Endpoints: []string{node.address}}, kunci.RetryTimeout(30))
 	says(t, is(t, err, kunci.ErrInvalid), "retry timeout of 30ns")
 
-	client := node.client(kunci.Config{}, kunci.RetryTimeout(time.Nanosecond))
-	is(t, errOf(client.Acquire(background, "r")), kunci.ErrUnavailable)
-	equal(t, len(node.got("A")), 1)
+	for i, none := range []time.Duration{0, time.Nanosecond} {
+		client := node.client(kunci.Config{}, kunci.RetryTimeout(none))
+		is(t, errOf(client.Acquire(background, "r")), kunci.ErrUnavailable)
+		equal(t, len(node.got("A")), i+1)
+	}
+}
+
+func TestTheLongestDurationIsAWaitWithoutALimit(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, usual)
+	acquire(t, client, "r", kunci.Wait(math.MaxInt64))
+	says(t, node.got("A"), "A r 3600 0 ")
 }
 
 func TestTheErrorOfAnUnavailableClusterNamesTheRetryTimeout(t *testing.T) {

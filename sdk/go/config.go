@@ -63,8 +63,8 @@ type Config struct {
 	// refuses the token, so the token can be replaced while locks are held.
 	AccessTokenFile string
 
-	// Logger gets a warning when a release or a cancel fails, or a hook panics. It also gets the skips of
-	// RunOnce, at the level Info. By default nothing is logged.
+	// Logger gets a warning when a release or a cancel fails, a hook panics, or an election goes on after an error. It
+	// also gets the skips of RunOnce, at the level Info. Without it, only the warnings go to slog.Default().
 	Logger *slog.Logger
 
 	// Clock is for tests, and package kuncitest sets it. The default is SystemClock.
@@ -81,8 +81,9 @@ type clientOptions struct {
 }
 
 // RetryTimeout sets how long an acquire is retried while nodes answer that they are unavailable, for example during a
-// leader election. Zero means the default of 5 s, and [time.Nanosecond] means no retries. An acquire that gets no answer
-// fails this long after its wait, or 5 s after it if that is later.
+// leader election. The default is 5 s. Zero or [time.Nanosecond] turns these retries off. An acquire that may be in the
+// queue goes on until its wait is over. If it gets no answer, it fails this long after its wait, or 5 s after it if that
+// is later.
 func RetryTimeout(d time.Duration) ClientOption { return func(o *clientOptions) { o.retryTimeout = d } }
 
 func checkRetryTimeout(d time.Duration) error {

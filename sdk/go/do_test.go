@@ -5,6 +5,7 @@ package kunci_test
 import (
 	"context"
 	"fmt"
+	"log"
 	"log/slog"
 	"runtime"
 	"strings"
@@ -78,6 +79,19 @@ func TestAFailedReleaseIsLoggedAndNotReturned(t *testing.T) {
 	client := node.client(kunci.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	equal(t, client.Do(background, "r", func(context.Context, *kunci.Lock) error { return nil }), nil)
 	says(t, &log, "forbidden")
+}
+
+// This test replaces the default logger, so it isn't parallel.
+func TestWithoutALoggerOnlyWarningsGoToTheDefaultOne(t *testing.T) {
+	var output strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&output)
+	node, client := scripted(t, script{"R": "E R KEY code=forbidden applied=no TAG\n"})
+	equal(t, client.Do(background, "r", succeed), nil)
+	node.follow(script{"A": "H A KEY holder=other token=1 ttl_ms=1 queue=0 TAG\n"})
+	equal(t, errOf(client.RunOnce(background, "r", 0, succeed)), nil)
+	says(t, &output, "WARN kunci: a lock wasn't released")
+	equal(t, strings.Contains(output.String(), "skipped"), false)
 }
 
 func TestAnElectionReturnsOnlyWhatItsBodyReturnsAsLeader(t *testing.T) {

@@ -6,9 +6,13 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"kunci.example/kunci-client/internal/wire"
 )
+
+// warnEvery is the least time between two warnings of one campaign.
+const warnEvery = time.Minute
 
 // An Election chooses one leader among the clients that campaign for the same resource. It is safe
 // for concurrent use, and each call of Campaign or Run is one candidate.
@@ -31,7 +35,8 @@ func (c *Client) Election(resource string, opts ...Option) *Election {
 }
 
 // Campaign waits until this client leads, and returns the lock. Releasing it resigns. Campaign goes on
-// through outages: it fails only when ctx ends, or with an error that is [RetryNever].
+// through outages: it fails only when ctx ends, or with an error that is [RetryNever]. It logs other errors as warnings,
+// at most one a minute.
 func (e *Election) Campaign(ctx context.Context) (*Lock, error) {
 	p, err := e.client.plan(e.resource, e.opts)
 	if err != nil {
@@ -52,10 +57,15 @@ func (e *Election) campaign(ctx context.Context, p *plan) (*Lock, *Error) {
 		return nil, err
 	}
 	defer done()
+	var warnedAt time.Time
 	for {
 		lock, err := e.client.acquire(ctx, p)
 		if err == nil || err.Retry == RetryNever {
 			return lock, err
+		}
+		if ctx.Err() == nil && time.Since(warnedAt) >= warnEvery {
+			warnedAt = time.Now()
+			e.client.warn("a campaign has failed, and goes on", e.resource, err)
 		}
 		if sleep(ctx, max(err.After, wire.Pause)); ctx.Err() != nil {
 			return nil, interrupted(ctx, err.Certainty)
@@ -72,22 +82,29 @@ func (e *Election) Leader(ctx context.Context) (*Leader, error) {
 	return &Leader{status.Holder, status.Token}, nil
 }
 
-// Run campaigns, and calls body while this client leads, as [Client.Do] does. At a loss of the lock,
-// body's context ends; Run waits for body to return, drops its result, and campaigns again. Run also
-// resigns and campaigns again when body returns the error of its lock's [Lock.Check], wrapped or not.
+// Run campaigns, and calls body while this client leads, as [Client.Do] does. At a loss of the lock, body's context ends.
 //
-// When body returns anything else while it leads, by itself or because ctx has ended, Run resigns and returns
-// body's result. Otherwise it returns the error of [Election.Campaign].
+// When body returns, Run resigns. If the lock was lost, or its last [Lock.Check], [Lock.WaitHeld] or [Fence] has failed,
+// Run logs body's error as a warning and campaigns again. Otherwise it returns body's result. It also ends with an error
+// of [Election.Campaign], such as the one for the end of ctx.
 func (e *Election) Run(ctx context.Context, body func(context.Context, *Lock) error) error {
 	for {
 		lock, err := e.Campaign(ctx)
 		if err != nil {
 			return err
 		}
-		wasLost, err := lock.run(ctx, body)
-		var failure *Error
-		if !wasLost && !(errors.As(err, &failure) && failure.inDoubt == e.resource) {
-			return err
+		var result error
+		var checkFailed bool
+		wasLost, _ := lock.run(ctx, func(ctx context.Context, lock *Lock) error {
+			result = body(ctx, lock)
+			checkFailed = lock.checkFailed.Load()
+			return result
+		})
+		if !wasLost && !checkFailed {
+			return result
+		}
+		if result != nil {
+			e.client.warn("a leader whose lock was lost or uncertain has failed, and campaigns again", e.resource, result)
 		}
 	}
 }

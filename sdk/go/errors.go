@@ -80,9 +80,9 @@ type Error struct {
 
 	detail      string
 	causes      []error
-	inDoubt     string       // the resource of the lock that is uncertain or lost
 	detour      *wire.Answer // says that the resource is in another cell, or is moving there
 	sessionLost bool         // the acquire failed because its session is over
+	dropped     bool         // the cluster has dropped the waiter while its client was away
 	jobDone     bool         // the last holder has released the resource, and keeps it closed
 }
 
@@ -152,7 +152,7 @@ func unreachable(cause error, certainty Certainty) *Error {
 
 func uncertain(resource string, remaining time.Duration) *Error {
 	return &Error{
-		Kind: ErrUncertain, Certainty: NotApplied, Retry: RetryAnytime, inDoubt: resource,
+		Kind: ErrUncertain, Certainty: NotApplied, Retry: RetryAnytime,
 		detail: fmt.Sprintf("renewals of the lock on %s don't get through; it lasts for another %v",
 			resource, remaining.Truncate(time.Millisecond)),
 	}
@@ -160,7 +160,7 @@ func uncertain(resource string, remaining time.Duration) *Error {
 
 func lost(resource string, reason Reason, certainty Certainty) *Error {
 	return &Error{
-		Kind: ErrLost, Certainty: certainty, Retry: RetryNever, Reason: reason, inDoubt: resource,
+		Kind: ErrLost, Certainty: certainty, Retry: RetryNever, Reason: reason,
 		detail: "the lock on " + resource + " is lost: " + reason.explain(),
 	}
 }

@@ -81,6 +81,7 @@ func fenceError(lock *Lock, err error) error {
 	}
 	switch {
 	case state == staleTokenState:
+		lock.checkFailed.Store(true)
 		loss := lost(lock.resource, ReasonFenced, NotApplied)
 		loss.causes = []error{err}
 		return loss

@@ -194,6 +194,13 @@ func TestAWrongAccessTokenIsNamedAsTheCause(t *testing.T) {
 	says(t, is(t, errOf(stranger.Status(background, "r")), kunci.ErrRefused), "this client's access token")
 }
 
+func TestATokenThatExecHasWithheldIsNamedAsTheCause(t *testing.T) {
+	t.Setenv("KUNCI_ACCESS_TOKEN_WITHHELD", "1")
+	server := kuncitest.Start(t, kuncitest.RequireAccess())
+	server.AccessToken = ""
+	says(t, is(t, errOf(server.Client().Status(background, "r")), kunci.ErrRefused), "--pass-access-token")
+}
+
 func TestClosingTheFixtureEndsItsClientsAndTheirLocks(t *testing.T) {
 	server, client := fixture(t)
 	lock := acquire(t, client, "r")

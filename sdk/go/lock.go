@@ -33,6 +33,7 @@ type Lock struct {
 	releaseOnce sync.Once
 	releaseErr  *Error
 	queueLength atomic.Int64
+	checkFailed atomic.Bool             // the last Check, WaitHeld or fence has told the program not to work
 	unreported  atomic.Pointer[holding] // set from the end of the lock until its hooks are called
 
 	// The keeper's mutex guards the rest.
@@ -121,6 +122,7 @@ func (l *Lock) Remaining() time.Duration { return l.look().remaining }
 // clock and asks no node, so call it before each step of work.
 func (l *Lock) Check() error {
 	now := l.look()
+	l.checkFailed.Store(now.state != Held)
 	if now.state == Uncertain {
 		return uncertain(l.resource, now.remaining)
 	}
@@ -133,7 +135,9 @@ func (l *Lock) WaitHeld(ctx context.Context) error {
 	for {
 		// The context is read first, so that a loss which has ended it is reported as the loss.
 		changed, ended := l.Changed(), ctx.Err() != nil
-		switch now := l.look(); {
+		now := l.look()
+		l.checkFailed.Store(now.state != Held)
+		switch {
 		case now.state == Lost:
 			return now.loss
 		case ended:

@@ -19,7 +19,7 @@ func FailIfBusy() Option { return func(o *options) { o.failIfBusy = true } }
 
 // RunOnce is like [Client.Do], but skips the job if the resource isn't free, as
 // `kunci exec --try --skip-ok --at-least` does. It reports whether it called job. A skip isn't an error, but a cluster
-// that can't be reached is. See also [FailIfBusy].
+// that can't be reached is. It refuses [Shared] and [Permits]. See also [FailIfBusy].
 //
 // After job returns nil, the resource stays closed until atLeast after the grant, so that a machine that starts late
 // skips too. Choose more than the machines' start times differ, and at most half the job's period, because this time
@@ -40,6 +40,9 @@ func (c *Client) RunOnce(
 	p, failure := c.plan(resource, trying(opts))
 	if failure != nil {
 		return false, failure
+	}
+	if p.Kind != nil {
+		return false, invalid(errors.New("a job that runs once needs an exclusive lock: leave out Shared and Permits"))
 	}
 	lock, err := c.observe(ctx, resource, func() (*Lock, *Error) {
 		if err := c.checkAtLeast(ctx, resource, atLeast); err != nil {

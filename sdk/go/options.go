@@ -33,9 +33,8 @@ type options struct {
 // died. It is at least 100 ms, and within the cluster's policy, usually 1 s to 1 h. The default is 30 s.
 func TTL(d time.Duration) Option { return func(o *options) { o.ttl = d } }
 
-// Wait sets how long to wait in the queue: at least 1 ms, and within the cluster's policy. By default
-// only the context ends the wait. The cluster itself ends this wait, so the error is [NotApplied];
-// after a context's deadline it may be [Unknown].
+// Wait sets how long to wait in the queue: at least 1 ms. By default only the context ends the wait. The cluster
+// itself ends this wait, so the error is [NotApplied]; after an outage or a context's deadline it may be [Unknown].
 func Wait(d time.Duration) Option { return func(o *options) { o.wait = &d } }
 
 // Owner sets the name under which others see the lock: 1 to 128 bytes. The default is Config.Owner.
@@ -55,7 +54,8 @@ func RenewEvery(d time.Duration) Option { return func(o *options) { o.renewEvery
 // RequestID sets the id of an acquire: 1 to 128 bytes. A process that stored the id can ask again after a restart, with
 // the same owner and options, and gets the same lease. Generate a random id for each acquire, as the client does by
 // default, and keep it as secret as a lease id. Don't reuse an id after a release or a loss, or in two calls at once:
-// they would share one lease, and either could end it. With an id, an unlimited wait ends at the policy's longest wait.
+// they would share one lease, and either could end it. With an id, a request that the cluster has dropped fails with
+// [ErrCancelled].
 //
 // When such an acquire is cancelled or its outcome is unknown, it leaves the queue like any other. But if the lock was
 // already granted, it isn't released: a repeated request gets it, or it expires.
@@ -90,7 +90,7 @@ func (c *Client) plan(resource string, opts []Option) (plan, *Error) {
 		p.RequestID, p.singly = *o.requestID, true
 		err = cmp.Or(err, wire.CheckID("request id", p.RequestID))
 	}
-	if o.wait != nil {
+	if o.wait != nil && *o.wait <= wire.WaitMax {
 		p.Wait = *o.wait
 		err = cmp.Or(err, checkWait(p.Wait))
 	}
@@ -120,7 +120,7 @@ func checkWait(d time.Duration) error {
 	if d <= 0 {
 		return fmt.Errorf("a wait of %v is too short: use at least 1ms, or TryAcquire not to wait", d)
 	}
-	return checkTime("wait", d)
+	return checkUnit("wait", d)
 }
 
 func checkTime(what string, d time.Duration) error {

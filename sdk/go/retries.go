@@ -6,6 +6,7 @@
 package kunci
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -24,6 +25,8 @@ const (
 	waitedLong = time.Second
 	// pauseMax is the longest pause from a refusal to the next try.
 	pauseMax = time.Second
+	// waiterTriesEvery is the longest time from one try of a waiter to its next, with room for a late timer.
+	waiterTriesEvery = 800 * time.Millisecond
 	// insistFor is how long a request that doesn't queue, such as a release, is repeated.
 	insistFor = 5 * time.Second
 	// insistAnswerWithin is how long the answer to one of those may take. A try follows at most 3 redirects.
@@ -37,6 +40,7 @@ type retries struct {
 	noAnswer       error                 // the last one
 	undecided      *links.UndecidedError // the last one
 	undecidedSince time.Time
+	mayBeQueued    bool // a try was sent, and wasn't refused as one without effect
 }
 
 func newRetries(limit time.Duration) retries {
@@ -55,14 +59,14 @@ func (tries *retries) note(err error) {
 		tries.undecided, maybeApplied = err, err.MaybeApplied
 	}
 	if maybeApplied {
-		tries.certainty = Unknown
+		tries.certainty, tries.mayBeQueued = Unknown, true
 	}
 }
 
 // noteResend notes a try that the round has left without an answer, to turn to a new leader.
 func (tries *retries) noteResend(round *links.Round) {
 	if round.Resent() {
-		tries.certainty = Unknown
+		tries.certainty, tries.mayBeQueued = Unknown, true
 	}
 }
 
@@ -71,12 +75,12 @@ func (tries *retries) waited() { tries.certainty, tries.undecidedSince = Unknown
 
 // pause returns how long to pause after the last error, or false when the retry timeout is over. The pause grows with
 // the outage, so that a thousand clients don't disturb the election of a leader.
-func (tries *retries) pause(now time.Time) (time.Duration, bool) {
+func (tries *retries) pause(now time.Time, least time.Duration) (time.Duration, bool) {
 	if tries.undecidedSince.IsZero() {
 		tries.undecidedSince = now
 	}
 	outage := now.Sub(tries.undecidedSince)
-	pause := max(tries.undecided.After, min(outage/4, pauseMax))
+	pause := max(least, min(outage/4, pauseMax))
 	return pause, outage+pause < tries.limit
 }
 
@@ -92,28 +96,27 @@ func (tries *retries) over() *Error {
 	}
 }
 
-// decide repeats an acquire or a begin until a node decides it, every connection has failed, or time is up.
+// decide repeats an acquire or a begin until a node decides it, every connection has failed, or time is up. An acquire
+// that may be in the queue goes on through every outage until its wait is over.
 func (c *cell) decide(ctx context.Context, request *wire.Request, tries *retries) (links.Reply, *Error) {
 	// A wait without limit has no bound: its connection notices when the node is gone.
-	var wait, each, all time.Duration
-	if !request.Try {
-		wait = request.Wait
-	}
 	began, limited := time.Now(), ctx
-	endsAt := began.Add(wait + max(tries.limit, decidedWithin))
-	if request.Try || wait > 0 {
-		each, all = wait+answerWithin, wait+tries.limit
+	waitEndsAt, isLimited := endOfWait(request, began), request.Try || request.Wait > 0
+	endsAt := waitEndsAt.Add(max(tries.limit, decidedWithin))
+	var each time.Duration
+	if isLimited {
+		each = waitEndsAt.Sub(began) + answerWithin
 		var cancel context.CancelFunc
 		limited, cancel = context.WithDeadline(ctx, endsAt)
 		defer cancel()
 	}
 	// A try at the last moment would only turn a certain refusal into an unknown outcome.
-	hasNoTimeAfter := func(pause time.Duration) bool { return all > 0 && time.Until(endsAt) <= pause+wire.Pause }
+	hasNoTimeAfter := func(pause time.Duration) bool { return time.Until(endsAt) <= pause+wire.Pause }
 	round := c.pool.Start(limited, request, each)
 	defer round.Close()
 	// All connections can break at once although the nodes are there. So each is made again before
 	// they count as unreachable.
-	mayBeCut := true
+	mayBeCut, hadOutage := true, false
 	for triedAt := began; ; triedAt = time.Now() {
 		reply, err := round.Try()
 		if tries.noteResend(round); err == nil {
@@ -122,10 +125,25 @@ func (c *cell) decide(ctx context.Context, request *wire.Request, tries *retries
 		if tries.note(err); ctx.Err() != nil {
 			return links.Reply{}, interrupted(ctx, tries.certainty)
 		}
-		long, late := time.Since(triedAt) >= waitedLong, all > 0 && time.Since(began) >= all
+		if tries.mayBeQueued && time.Now().Before(waitEndsAt) {
+			hadOutage = true
+			c.stayInQueue(round, tries, err, triedAt)
+			if isLimited {
+				left := max(time.Until(waitEndsAt), time.Millisecond)
+				round.Shorten(left, left+answerWithin)
+			}
+			continue
+		}
+		long, late := time.Since(triedAt) >= waitedLong, time.Since(waitEndsAt) >= tries.limit
 		pause, mayRetry := wire.Pause, true
 		switch err := err.(type) {
 		case *links.NoAnswerError:
+			if err.NodeIsUp && (hadOutage || round.Resent()) && !request.Try {
+				// The cluster's time stood still without a leader, so its end of the wait comes later.
+				failure := timedOut()
+				failure.Certainty = Unknown
+				return links.Reply{}, failure
+			}
 			if long && err.MaybeSent {
 				tries.waited()
 				mayBeCut = true
@@ -138,7 +156,7 @@ func (c *cell) decide(ctx context.Context, request *wire.Request, tries *retries
 				tries.waited()
 			}
 			mayBeCut = true
-			pause, mayRetry = tries.pause(time.Now())
+			pause, mayRetry = tries.pause(time.Now(), err.After)
 		default:
 			if !late && (!mayBeCut || tries.certainty == NotApplied) {
 				return links.Reply{}, unreachable(tries.noAnswer, tries.certainty)
@@ -151,6 +169,30 @@ func (c *cell) decide(ctx context.Context, request *wire.Request, tries *retries
 		round.Again()
 		round.Pause(pause)
 	}
+}
+
+// endOfWait returns when the wait of a request that began at that time is over.
+func endOfWait(request *wire.Request, began time.Time) time.Time {
+	if request.Try {
+		return began
+	}
+	return began.Add(cmp.Or(request.Wait, wire.WaitMax))
+}
+
+// stayInQueue prepares the next try of a waiter during an outage. That try comes within a second of the last one,
+// because a new leader passes over the waiters that aren't back after 2 s.
+func (c *cell) stayInQueue(round *links.Round, tries *retries, err error, triedAt time.Time) {
+	c.pool.ReconnectSooner()
+	least := wire.Pause
+	switch err := err.(type) {
+	case *links.NoAnswerError:
+		return // the round has other connections to try
+	case *links.UndecidedError:
+		least = err.After
+	}
+	pause, _ := tries.pause(time.Now(), least)
+	round.Again()
+	round.Pause(max(least, min(pause, waiterTriesEvery-time.Since(triedAt))))
 }
 
 // insist repeats a request until a node decides it, for 5 s at most.

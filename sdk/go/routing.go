@@ -78,7 +78,7 @@ func (r *routing) after(err *Error, p *plan, elapsed time.Duration) (time.Durati
 		*r = routing{resource: r.resource, cell: r.cell, routed: r.routed}
 		pause := min(max(cmp.Or(answer.RetryAfter, wire.Pause), movingPauseMin), pauseMax)
 		if !p.Try {
-			limit = max(limit, cmp.Or(p.Wait, wire.TimeMax))
+			limit = max(limit, cmp.Or(p.Wait, wire.WaitMax))
 		}
 		if elapsed < limit {
 			return min(pause, limit-elapsed), nil

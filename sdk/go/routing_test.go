@@ -44,9 +44,9 @@ func TestANewTermRepeatsAFailedRenewalWhileTheClockStands(t *testing.T) {
 	})
 }
 
-func TestAReleaseThatIsAlwaysRedirectedIsRefused(t *testing.T) {
+func TestAReleaseThatIsAlwaysRedirectedIsUnavailable(t *testing.T) {
 	t.Parallel()
 	_, client := scripted(t, script{"R": "E R KEY code=other_cluster applied=no reason=wrong_cell detail=elsewhere" +
 		" cell=eu cluster=c2 slots=0-1023 members=SELF TAG\n"})
-	says(t, is(t, acquire(t, client, "r").Release(), kunci.ErrRefused), "elsewhere")
+	says(t, is(t, acquire(t, client, "r").Release(), kunci.ErrUnavailable), "elsewhere")
 }

@@ -40,7 +40,7 @@ type session struct {
 	usedAt time.Duration // when a lock or a call last left
 
 	// mustExpire says that an end could release a lease whose work still runs, and skip its lock-delay. That is a lease
-	// whose lock was lost at its hold limit, or one that has moved and that the caller has got from another cell.
+	// whose lock was lost near its hold limit, or one that has moved and that the caller has got from another cell.
 	mustExpire bool
 }
 

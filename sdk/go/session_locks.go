@@ -129,14 +129,14 @@ func (s *session) confirm(locks []*Lock, tokens []uint64, lostCount uint64) {
 
 // The callers of the following methods hold the keeper's mutex.
 
-// checkHoldLimit makes a lock final if it reaches its hold limit before its session would expire. The lock stays in the
-// session, but has its own entry in the renewer from then on.
+// checkHoldLimit has a lock renewed singly once less than a TTL is left of the hold limit that its grant named. Only
+// such a renewal tells whether the limit has been raised since. The lock stays in the session.
 func (k *keeper) checkHoldLimit(l *Lock) {
 	newest := l.session.newest
-	if left := l.endAge - newest.age; l.key == 0 && left < newest.Remaining {
+	if left := l.endAge - newest.age; l.key == 0 && left < l.timing.TTL {
 		// As after any renewal, a slow answer doesn't shorten the time that an earlier one gave.
-		left = max(left, l.facts.Deadline+l.timing.Margin()-newest.SentAt)
-		k.scheduleLock(l, renewer.Renewed{SentAt: newest.SentAt, Remaining: left, Final: true})
+		left = max(min(left, newest.Remaining), l.facts.Deadline+l.timing.Margin()-newest.SentAt)
+		k.scheduleLock(l, renewer.Renewed{SentAt: newest.SentAt, Remaining: left, AtLimit: true})
 	}
 }
 
@@ -158,7 +158,7 @@ func (k *keeper) updateSession(s *session, facts renewer.Facts) {
 }
 
 func (s *session) remove(l *Lock) {
-	s.mustExpire = s.mustExpire || Reason(l.facts.Loss) == ReasonHoldLimit
+	s.mustExpire = s.mustExpire || l.key != 0 && Reason(l.facts.Loss).certainty() == Unknown
 	last := len(s.locks) - 1
 	moved := s.locks[last]
 	moved.place, s.locks[l.place] = l.place, moved

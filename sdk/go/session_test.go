@@ -138,6 +138,7 @@ func TestCloseDoesNotEndTheSessionOfABodyThatWorksPastItsHoldLimit(t *testing.T)
 	node := startNode(t, script{
 		"B": "B B session=5e ttl_ms=3600000 age_ms=0 lost=0 TAG\n",
 		"A": strings.Replace(grant, "TAG", "lost=0 end_age_ms=600000 TAG", 1),
+		"N": noAnswer,
 		"F": noAnswer,
 	})
 	client := node.client(kunci.Config{}, kunci.Sessions(true))

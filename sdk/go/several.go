@@ -87,7 +87,7 @@ func inOrder(resources []string) ([]string, *Error) {
 // its wait will be.
 func checkLine(longest wire.Request) *Error {
 	longest.RequestID = cmp.Or(longest.RequestID, strings.Repeat("00", requestIDBytes))
-	longest.Wait = wire.TimeMax - time.Millisecond
+	longest.Wait = wire.WaitMax - time.Millisecond
 	if bytes := len(longest.Append(nil, math.MaxUint64)); bytes > wire.LineBytesMax {
 		return invalid(fmt.Errorf("the request has up to %d bytes: expected at most %d; "+
 			"use fewer or shorter names, or less metadata", bytes, wire.LineBytesMax))

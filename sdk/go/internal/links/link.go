@@ -12,6 +12,8 @@ import (
 const (
 	// retryEvery is how often a broken link is tried again in the background.
 	retryEvery = 3 * time.Second
+	// retrySoonerEvery is the same after [Pool.ReconnectSooner].
+	retrySoonerEvery = retryEvery / 4
 	// retryAtOnceEvery is how often requests may cause a try before that.
 	retryAtOnceEvery = 100 * time.Millisecond
 )
@@ -160,15 +162,16 @@ func (l *link) failed(err error, triedAt time.Time) {
 
 // rest waits until it is time for the next try, or a call needs one. It reports whether to try.
 func (l *link) rest() bool {
-	ticker := time.NewTicker(retryEvery)
+	ticker := time.NewTicker(retrySoonerEvery)
 	defer ticker.Stop()
-	for over := false; !over; {
+	for over, rested := false, time.Duration(0); !over; {
 		select {
 		case <-l.ctx.Done():
 			return false
 		case <-ticker.C:
+			rested += retrySoonerEvery
 			skips := l.pool.config.SkipsRetry
-			over = skips == nil || !skips(l.address)
+			over = (rested%retryEvery == 0 || l.pool.reconnectsSooner()) && (skips == nil || !skips(l.address))
 		case <-l.wanted:
 		}
 		l.pool.mu.Lock()
@@ -180,6 +183,12 @@ func (l *link) rest() bool {
 		l.pool.mu.Unlock()
 	}
 	return true
+}
+
+func (p *Pool) reconnectsSooner() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Now().Before(p.soonerUntil)
 }
 
 // sleep reports whether d has passed before ctx ended.

@@ -55,6 +55,8 @@ type Pool struct {
 	leader     string // its address, where it is known
 	late       int    // answers of the leader that were late in a row
 
+	soonerUntil time.Time // see ReconnectSooner
+
 	announced wire.Announcement // the one with the largest term
 	newLeader chan struct{}     // closed and replaced before each call of Config.NewLeader
 }
@@ -108,6 +110,13 @@ func (p *Pool) connected() (settled bool, err error) {
 func (p *Pool) Close() {
 	p.stop()
 	p.running.Wait()
+}
+
+// ReconnectSooner has the broken links tried more than once a second, for longer than one try of a request can take.
+func (p *Pool) ReconnectSooner() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.soonerUntil = time.Now().Add(connectWithin + welcomeWithin + time.Second)
 }
 
 // Len returns the number of links that a request may try, or 1 if there is none.

@@ -18,8 +18,8 @@ const (
 	electedAfter = 50 * time.Millisecond
 	// redirectsMax is how many redirects one try follows.
 	redirectsMax = 3
-	// disownedMax is how often a release, transfer or cancel is repeated after a node has named another cell. That
-	// node's table may be old, and the request can't go elsewhere.
+	// disownedMax is how often a transfer or cancel is repeated after a node has named another cell. That node's table
+	// may be old, and the request can't go elsewhere. For a release, such an answer never decides.
 	disownedMax = 3
 )
 
@@ -30,6 +30,7 @@ var ErrNoneLeft = errors.New("every connection was tried")
 type NoAnswerError struct {
 	Err       error
 	MaybeSent bool // the request may reach a node, and take effect
+	NodeIsUp  bool // the try has run out of time on a connection that still works
 	Listed    bool // the address is from a list of members, so the error says less to the program's user
 }
 
@@ -172,6 +173,13 @@ func (r *Round) Restrict(ctx context.Context) {
 	r.ctx = ctx
 }
 
+// Shorten gives the following tries of an acquire the rest of its wait, and the time that each may take.
+func (r *Round) Shorten(wait, within time.Duration) {
+	r.pool.mu.Lock()
+	defer r.pool.mu.Unlock()
+	r.request.Wait, r.within = wait, within
+}
+
 // Late waits for a slow try to be decided. It reports false when none is within the limit.
 func (r *Round) Late(limit time.Duration) (Reply, bool) {
 	timer := time.NewTimer(limit)
@@ -275,7 +283,9 @@ func (r *Round) settle(c *call) (Reply, error) {
 		if c.answer.Redirect == nil || !r.request.GivesUp() || r.disowned == disownedMax {
 			return Reply{c.answer, c.sentAt}, nil
 		}
-		r.disowned++
+		if r.request.Op != wire.Release {
+			r.disowned++
+		}
 	}
 	if late := r.collectSlow(); late != nil {
 		c.withdraw()
@@ -308,7 +318,9 @@ func (r *Round) settle(c *call) (Reply, error) {
 }
 
 func (c *call) noAnswer(err error, maybeSent bool) error {
-	return &NoAnswerError{err, maybeSent, c.link.origin == listed || c.link.ofOtherCell}
+	nodeIsUp := !c.finished && !c.overtaken && c.conn != nil && c.conn == c.link.conn &&
+		c.link.health == up && !c.conn.silent && c.conn.heardAt.After(c.began)
+	return &NoAnswerError{err, maybeSent, nodeIsUp, c.link.origin == listed || c.link.ofOtherCell}
 }
 
 // resend repeats an overtaken call on the best link. That counts as a redirect, so that a try has a limit.

@@ -15,6 +15,7 @@ type Renewed struct {
 	SentAt    time.Duration // read before the request was sent
 	Remaining time.Duration
 	Final     bool // no later renewal extends the lease
+	AtLimit   bool // of a grant: it ends at the hold limit, unless a renewal, which is due at once, finds a later one
 }
 
 // Failed says that an attempt gave no information about the lease.
@@ -36,6 +37,7 @@ type Facts struct {
 	DoubtAt  time.Duration // when it becomes uncertain by time alone, unless it is Final
 	Failing  bool          // renewals don't get through
 	Final    bool          // no renewal extends it any more
+	AtLimit  bool          // Deadline is the hold limit, which may have been raised
 	Loss     string        // why it is lost; empty while it isn't
 }
 
@@ -44,7 +46,7 @@ func (f Facts) LossAt(now time.Duration) string {
 	switch {
 	case f.Loss != "" || now < f.Deadline:
 		return f.Loss
-	case f.Final:
+	case f.Final || f.AtLimit:
 		return "hold_limit"
 	default:
 		return "deadline"
@@ -86,6 +88,9 @@ func newLease(key Key, timing Timing, grant Renewed, jitter int) *lease {
 	l.Final = grant.Final
 	// A repeated grant has less than its TTL left, and is renewed sooner.
 	l.renewAt = grant.SentAt + min(l.renewEvery, grant.Remaining/3)
+	if l.AtLimit = grant.AtLimit; l.AtLimit {
+		l.renewAt = grant.SentAt
+	}
 	return l
 }
 
@@ -121,7 +126,7 @@ func (l *lease) renewed(r Renewed) {
 	// Answers may overtake each other, and the server never shortens a lease: the later times hold.
 	l.Deadline = max(l.Deadline, l.timing.deadline(r))
 	l.renewAt = max(l.renewAt, r.SentAt+l.renewEvery)
-	l.Final = l.Final || r.Final
+	l.Final, l.AtLimit = l.Final || r.Final, false
 	if !l.Final {
 		l.DoubtAt = max(l.DoubtAt, min(r.SentAt+l.timing.DoubtAfter(), l.Deadline))
 	}

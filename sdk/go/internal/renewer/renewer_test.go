@@ -152,7 +152,9 @@ func (p *play) stepOfLease(s step, key Key) {
 	if s.has("late") {
 		told = p.ToldLate
 	}
-	renewed := Renewed{s.time("sent", p.now), s.time("remaining", s.time("ttl", 0)), s.has("final")}
+	renewed := Renewed{
+		SentAt: s.time("sent", p.now), Remaining: s.time("remaining", s.time("ttl", 0)), Final: s.has("final"),
+	}
 	switch verb := s.words[1]; verb {
 	case "keep":
 		timing, err := s.timing()

@@ -46,7 +46,7 @@ type Answer struct {
 	Op       Op
 	Tagged   bool
 	Final    bool
-	Repeated bool // an earlier call was granted the lease, or released it
+	Repeated bool // an earlier call was granted the lease or released it, or the request was cancelled before
 	Tag      uint64
 	Key      string
 

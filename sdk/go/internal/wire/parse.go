@@ -120,7 +120,7 @@ func (p *parser) fields(a *Answer) {
 		p.refusal(a)
 	case Cancelled:
 		if a.Op == Acquire {
-			a.Result, a.Code = Refused, "cancelled"
+			a.Result, a.Code, a.Repeated = Refused, "cancelled", p.is("repeated", "true")
 		}
 	case 'T':
 		p.check(a.Op == Acquire, "the result")

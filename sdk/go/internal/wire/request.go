@@ -16,6 +16,8 @@ const (
 	LineBytesMax = 4096
 	// TimeMax is far above every limit of a policy, and low enough that sums of times don't overflow.
 	TimeMax = 10 * 365 * 24 * time.Hour
+	// WaitMax is the longest wait that is sent. No process lives that long, so a longer one has no limit.
+	WaitMax = 20 * TimeMax
 
 	// SecretBytes is how many random bytes the secret of a session has, and a guard.
 	SecretBytes = 16
