@@ -61,9 +61,8 @@ async def test_each_way_to_end_is_reported_once(kunci: TestServer, kind: str) ->
     expect(acquire, ("loss", "r", Loss.FORCED), release)
     with pytest.raises(LockLost):
         await called(lock.release)
-    with pytest.warns(RuntimeWarning, match="dropped"):
-        await called(client.acquire, "r")
-    expect(acquire, ("loss", "r", Loss.DEADLINE), release)
+    await called(client.acquire, "r")
+    expect(acquire)
 
 
 @on_loop

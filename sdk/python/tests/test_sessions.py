@@ -183,13 +183,37 @@ def test_closing_ends_a_session_only_after_its_last_lock(kunci: TestServer, prox
     until(lambda: len(proxy.sent("F")) == 2)
 
 
+def near_the_limit(line: str, renewed: str | None) -> str:
+    """Names a hold limit of 10 minutes for `r`, and replaces or drops the answers to renewals."""
+    if line.startswith("N "):
+        return "" if renewed is None else re.sub(r"ttl_ms=\d+", renewed, line)
+    return re.sub(r"(^A A r .*end_age_ms)=\d+", r"\1=600000", line)
+
+
+def test_a_lock_without_an_answer_at_its_limit_is_lost_alone(proxy: Proxy) -> None:
+    now = [0]
+    proxy.edit = lambda line: near_the_limit(line, None)
+    with (
+        Client(proxy.address, sessions=True, clock=lambda: now[0]) as client,
+        client.lock("other", ttl=HOUR) as other,
+    ):
+        lock = client.acquire("r", ttl=HOUR)
+        until(lambda: proxy.sent("N"))
+        assert (lock.is_final, lock.remaining < 600) == (False, True)
+        now[0] = 600 * 10**9
+        assert lock.loss is Loss.HOLD_LIMIT
+        client.status("r")
+        other.check()
+
+
 def test_a_session_is_not_ended_under_work_that_has_reached_its_hold_limit(
     kunci: TestServer, proxy: Proxy
 ) -> None:
     now = [0]
-    proxy.edit = lambda line: re.sub(r"end_age_ms=\d+", "end_age_ms=600000", line)
+    proxy.edit = lambda line: near_the_limit(line, "ttl_ms=600000 final=true")
     with Client(proxy.address, sessions=True, owner="me", clock=lambda: now[0]) as client:
         lock = client.acquire("r", ttl=HOUR)
+        assert lock.final.wait(LONG)
     now[0] = 600 * 10**9
     assert lock.loss is Loss.HOLD_LIMIT
     client.close()

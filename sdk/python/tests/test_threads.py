@@ -107,7 +107,6 @@ def is_interrupted(client: Client, point: int, places: list[str]) -> bool:
     return False
 
 
-@pytest.mark.filterwarnings("ignore:the lock on .* was dropped")
 def test_an_interrupt_at_any_point_inside_the_library_leaves_nothing_behind(
     kunci: TestServer,
 ) -> None:
@@ -122,7 +121,7 @@ def test_an_interrupt_at_any_point_inside_the_library_leaves_nothing_behind(
         observer = kunci.client()
         assert points > 50
         left = [places[point] for point in range(points) if observer.status(f"r{point}").holder]
-        # There no code of the library learns that the block has ended, so the lease has to expire.
+        # There no code of the library learns that the block has ended, so the lock stays held.
         assert set(left) <= {"call LockBlock.__exit__"}
     finally:
         gc.enable()
@@ -270,3 +269,15 @@ def test_a_campaign_ends_only_with_an_error_that_cannot_be_retried(kunci: TestSe
     kunci.refuse_answers("acquire", "forbidden", count=100)
     with pytest.raises(Refused, match="forbidden"):
         election.campaign()
+
+
+@pytest.mark.parametrize("leave", [KeyboardInterrupt, SystemExit])
+def test_an_exit_ends_an_election_even_after_a_loss(
+    kunci: TestServer, leave: type[BaseException]
+) -> None:
+    def lead(lock: HeldLock) -> None:
+        kunci.lose(lock)
+        raise leave
+
+    with pytest.raises(leave):
+        kunci.client().election("r").run(lead)

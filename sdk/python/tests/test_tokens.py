@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from kunci_client import Client
+from kunci_client import Client, Refused
+from kunci_client.testing import TestServer
 from support import until
 from test_broken_servers import USUAL, server
 
@@ -79,3 +80,13 @@ def test_a_replaced_token_fails_no_call_and_reconnects_keep_their_pause(
 def test_connect_succeeds_if_the_token_is_removed_right_after_the_welcome() -> None:
     with server(H=USUAL["H"] + REVOKED) as address, Client(address) as client:
         client.connect()
+
+
+@pytest.mark.parametrize("call", ["status", "list"])
+def test_a_token_that_exec_withholds_is_named(monkeypatch: pytest.MonkeyPatch, call: str) -> None:
+    monkeypatch.setenv("KUNCI_ACCESS_TOKEN_WITHHELD", "1")
+    with (
+        TestServer(access=True) as kunci,
+        pytest.raises(Refused, match="--pass-access-token"),
+    ):
+        getattr(kunci.client(access_token=None), call)("r")

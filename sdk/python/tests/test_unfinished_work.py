@@ -25,7 +25,18 @@ from kunci_client import (
 )
 from kunci_client.testing import TestServer
 from readme import code_of, section
-from support import HOUR, LONG, forever, holder, on_loop, on_thread, python, until, until_waiters
+from support import (
+    HOUR,
+    LONG,
+    called,
+    forever,
+    holder,
+    on_loop,
+    on_thread,
+    python,
+    until,
+    until_waiters,
+)
 
 WAYS = ["decorator", "once", "election"]
 
@@ -37,26 +48,41 @@ def call_locked(way: str, client: Client | AsyncClient, body: Any) -> Any:
     return (once if way == "once" else client.lock("r", ttl=HOUR))(body)()
 
 
-def test_a_dropped_lock_is_lost_and_expires_with_its_lock_delay(kunci: TestServer) -> None:
-    told: Future[Loss] = Future()
+@pytest.mark.parametrize("sessions", [False, True])
+@pytest.mark.parametrize("kind", [Client, AsyncClient])
+def test_a_lock_is_renewed_although_nothing_refers_to_it_or_its_client(
+    kunci: TestServer, kind: type[Client | AsyncClient], sessions: bool
+) -> None:
+    def remaining() -> float:
+        found = observer.status("r").holder
+        assert found
+        return found.remaining
+
+    observer, options = kunci.client(), {"ttl": HOUR, "renew_every": 0.02}
+    assert asyncio.run(called(kind(kunci.endpoint, sessions=sessions).try_acquire, "r", **options))
+    gc.collect()
+    for _ in range(3):
+        kunci.advance(HOUR / 2)
+        until(lambda: remaining() > HOUR / 2)
+    kunci.lose("r", "forced")
+
+
+def test_the_lock_of_a_dropped_future_expires_with_its_lock_delay(kunci: TestServer) -> None:
     with kunci.client() as client:
-        lock = client.acquire("r", ttl=HOUR, lock_delay=600)
-        lock.on_lost(told.set_result)
-        with pytest.warns(RuntimeWarning, match="'r' was dropped"):
-            del lock
+        client.lock("r", ttl=HOUR, lock_delay=600)(Future[None])()
+        until(lambda: gc.collect() >= 0 and not client._core.engine.leases())  # type: ignore[union-attr]
     assert holder(kunci)
-    assert told.result(LONG) is Loss.DEADLINE
     kunci.advance(HOUR + 1)
     assert kunci.client().status("r").lock_delay > 0
 
 
-def test_a_dropped_lock_of_a_session_lasts_for_its_ttl_and_lock_delay(kunci: TestServer) -> None:
+def test_a_lock_of_a_session_expires_after_its_ttl_and_lock_delay(kunci: TestServer) -> None:
     kunci.freeze()
-    client = kunci.client(sessions=True)
+    client, future = kunci.client(sessions=True), Future[None]()
     with client.lock("other", ttl=1):
+        client.lock("r", ttl=1, lock_delay=0.2)(lambda: future)()
         before = time.monotonic()
-        with pytest.warns(RuntimeWarning, match="'r' was dropped"):
-            client.acquire("r", ttl=1, lock_delay=0.2)
+        future.cancel()
         until(lambda: client.status("r").holder is None)
         assert time.monotonic() - before >= 1.2
 

@@ -22,6 +22,7 @@ from kunci_client import (
 )
 from kunci_client._clock import SECOND, FasterClock
 from kunci_client._options import want, want_all
+from kunci_client.testing import TestServer
 from support import DOCS
 
 NOWHERE = "127.0.0.1:1"
@@ -45,10 +46,16 @@ def test_a_name_that_breaks_the_rules_is_refused_before_anything_is_sent(name: s
         Client(NOWHERE).acquire(name)
 
 
-@pytest.mark.parametrize("wait", [0, -1, math.nan, math.inf, True, "30s", timedelta(days=400)])
+@pytest.mark.parametrize("wait", [0, -1, math.nan, True, "30s"])
 def test_a_wait_that_means_nothing_is_refused(wait: float) -> None:
     with pytest.raises(Invalid, match="wait is"):
         Client(NOWHERE).acquire("r", wait=wait)
+
+
+@pytest.mark.parametrize("wait", [math.inf, 10**400, timedelta.max], ids=["inf", "int", "max"])
+def test_an_endless_wait_has_no_limit(kunci: TestServer, wait: float) -> None:
+    kunci.client().acquire("r", wait=wait).release()
+    assert kunci.journal()[0].request.startswith("A r 30 0 ")
 
 
 @pytest.mark.parametrize(

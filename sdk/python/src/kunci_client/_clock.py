@@ -4,12 +4,12 @@ In this package an `int` time is nanoseconds on this clock, and a `float` time i
 """
 
 import sys
-import time
 from collections.abc import Callable
 from functools import cache, partial
 from typing import TypeAlias
 
 from ._log import warn
+from ._own_time import own_time
 
 Clock: TypeAlias = Callable[[], int]
 
@@ -40,12 +40,12 @@ def system_clock() -> Clock:
     """Returns the best clock of this system."""
     if sys.platform == "linux":
         # Only the first counts a suspend, and only the second is never slowed by a time daemon.
-        boot = partial(time.clock_gettime_ns, time.CLOCK_BOOTTIME)
-        raw = partial(time.clock_gettime_ns, time.CLOCK_MONOTONIC_RAW)
+        boot = partial(own_time.clock_gettime_ns, own_time.CLOCK_BOOTTIME)
+        raw = partial(own_time.clock_gettime_ns, own_time.CLOCK_MONOTONIC_RAW)
         return FasterClock(boot, raw).now
     if sys.platform == "darwin":
         # There this one counts a suspend, and no time daemon slows it: see clock_gettime(3).
-        return partial(time.clock_gettime_ns, time.CLOCK_MONOTONIC_RAW)
+        return partial(own_time.clock_gettime_ns, own_time.CLOCK_MONOTONIC_RAW)
     if sys.platform != "win32":
         warn("this system's clock may stand still in a suspend: a lost lock may seem held then")
-    return time.monotonic_ns
+    return own_time.monotonic_ns

@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 
+from ._own_time import own_time
 from ._threads import Wakeup, original, relay_to_callers, threads_are_greenlets
 
 # How long an ending program waits for the last calls.
@@ -77,11 +78,11 @@ class Courier:
             # No other greenlet runs any more.
             self._call_backlog()
             return
-        until = time.monotonic() + _EXIT_WITHIN
-        while self._backlog and time.monotonic() < until:
+        until = own_time.monotonic() + _EXIT_WITHIN
+        while self._backlog and own_time.monotonic() < until:
             time.sleep(0.001)
         # The lock is kept: a daemon thread that writes while the interpreter ends can abort it.
-        self._working.acquire(timeout=max(until - time.monotonic(), 0))
+        self._working.acquire(timeout=max(until - own_time.monotonic(), 0))
 
     def _start(self) -> None:
         if not self._backlog or sys.is_finalizing():

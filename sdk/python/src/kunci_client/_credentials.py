@@ -5,6 +5,7 @@ import ssl
 from pathlib import Path
 from typing import NamedTuple
 
+from ._environment import is_token_withheld
 from ._errors import Invalid
 from ._log import warn
 from ._names import wrong_type
@@ -18,6 +19,10 @@ _TOKEN = re.compile(r"[!-~]{1,1024}")
 # This has room for a bundle of all public authorities.
 _FILE_BYTES_MAX = 4 << 20
 
+_WITHHELD = (
+    "; the `kunci exec` or `kunci elect` around this program keeps its access token to itself: "
+    "give it --pass-access-token"
+)
 _ADVICE = {
     "CERTIFICATE_VERIFY_FAILED": "check `ca`, and use an address that the certificate names",
     "WRONG_VERSION_NUMBER": "leave out `ca` for a cluster without TLS",
@@ -51,6 +56,10 @@ class AccessToken:
             if not isinstance(given, str):
                 raise wrong_type("access_token", given, "a str")
             self.current = _check_token(given, source)
+
+    def advice(self) -> str:
+        """Returns what to append to the detail of `unauthenticated`."""
+        return _WITHHELD if self.current is None and is_token_withheld() else ""
 
     def has_replaced(self, refused: str | None) -> bool:
         """Says whether there is a newer token than the refused one. Reads the file again."""

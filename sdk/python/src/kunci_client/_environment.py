@@ -22,6 +22,11 @@ def endpoints() -> str:
     return os.environ.get(ENDPOINTS) or _ENDPOINTS_DEFAULT
 
 
+def is_token_withheld() -> bool:
+    """Says whether the command line around this program keeps its access token to itself."""
+    return bool(os.environ.get("KUNCI_ACCESS_TOKEN_WITHHELD"))
+
+
 def variables_for(options: Mapping[str, object]) -> dict[str, str]:
     """Returns the name of the variable for each option that is left to the environment."""
     return {

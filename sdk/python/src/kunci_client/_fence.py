@@ -53,7 +53,7 @@ def fence(
     Call it first in each transaction: before the reads that decide a write, and before any
     savepoint. The database needs `kunci fence postgres install` or `kunci fence mysql install`;
     see docs/fencing.md. Only the database decides, so a lost lock passes until a newer token was
-    admitted. A refusal doesn't change the lock's `state`.
+    admitted. A refusal doesn't change the lock's `state`, but is a failed check for an election.
 
     Args:
         connection: A connection of psycopg 3 or 2, mysqlclient, PyMySQL, or the connector of MySQL
@@ -183,6 +183,7 @@ def _refusal_as_loss(lock: HeldLock | AsyncHeldLock) -> Iterator[None]:
         # SQLAlchemy and Django raise their own error from the driver's.
         states = (_sqlstate(error), _sqlstate(error.__cause__))
         if _STALE_TOKEN in states:
+            lock._has_failed_check = True
             raise LockLost(lock.resource, lock.token, Loss.FENCED) from error
         if _NO_TRANSACTION in states:
             raise _in_autocommit("`BEGIN`, or Django's `with transaction.atomic():`") from error

@@ -3,7 +3,6 @@
 import asyncio
 import inspect
 import sys
-import warnings
 from collections.abc import Callable
 from functools import partial
 from types import AsyncGeneratorType, GeneratorType, TracebackType
@@ -13,7 +12,7 @@ from ._clock import SECOND
 from ._engine.give_up import let_expire
 from ._engine.job import Job, ReleaseJob
 from ._engine.lease import GIVEN_BACK, PASSED_ON, End, Lease
-from ._errors import Certainty, Invalid, KunciError, LockInDoubt, LockLost, LockUncertain
+from ._errors import Certainty, Invalid, KunciError, LockLost, LockUncertain
 from ._futures import is_future, outcomes_of
 from ._log import alert, alert_once, warn
 from ._state import Loss, State
@@ -25,7 +24,7 @@ class Holding:
 
     # The `close_for` of the release at the end of a block.
     _block_closes_for = 0.0
-    _outlasts_block = _is_left_to_expire = False
+    _outlasts_block = _is_left_to_expire = _has_failed_check = False
     # The unfinished future that a decorated function has returned.
     _work: Work | None = None
 
@@ -108,6 +107,7 @@ class Holding:
             LockLost: The lock is lost or released.
         """
         state, remaining = self._lease.look()
+        self._has_failed_check = state is not State.HELD
         if state is State.LOST:
             raise self._lease.lost_by(self.loss or Loss.RELEASED)
         if state is State.UNCERTAIN:
@@ -131,17 +131,18 @@ class Holding:
             # An interrupt came before the engine was told.
             ReleaseJob(self._lease, 0).abandon()
         elif end is None and not sys.is_finalizing():
-            self._let_expire("the program has dropped it", warn)
-            # Python hides a `ResourceWarning`, and the program may be working without its lock.
-            message = f"the lock on {self.resource!r} was dropped, and so will expire: use `with`"
-            warnings.warn(message, RuntimeWarning, stacklevel=2)
+            if self._work:
+                self._let_expire("the program has dropped its future, which can never end")
+            else:
+                message = "the lock on %r is held until the process ends, as nothing can release it"
+                warn(message, self.resource)
 
-    def _let_expire(self, why: str, tell: Callable[..., None] = alert) -> None:
+    def _let_expire(self, why: str) -> None:
         """Ends the lock without a release, because its work may go on. Safe in a finalizer."""
         lease, self._is_left_to_expire = self._lease, True
         if lease.ending() is None:
             lease.end(End(Loss.DEADLINE))
-            tell("the lock on %r isn't released, and will expire, because %s", self.resource, why)
+            alert("the lock on %r isn't released, and will expire, because %s", self.resource, why)
             lease.engine.reactor.post(partial(let_expire, lease))
 
     def _keep_for(self, result: object, *, is_plain: bool = False) -> None:
@@ -171,9 +172,6 @@ class Holding:
         if self._outlasts_block and error is None and loss:
             raise self._lease.lost_by(loss, Certainty.UNKNOWN)
         return not self._outlasts_block
-
-    def _is_subject_of(self, error: LockInDoubt) -> bool:
-        return (error.resource, error.token) == (self.resource, self.token)
 
     def _refuse_if_lost(self) -> None:
         """Keeps a block from being entered without its lock."""

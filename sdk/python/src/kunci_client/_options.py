@@ -27,12 +27,14 @@ from ._names import (
 from ._timing import Timing, timing_of
 
 Duration: TypeAlias = float | timedelta
-"""Seconds, or a `timedelta`: 0 to 366 days. It is rounded to whole milliseconds."""
+"""Seconds, or a `timedelta`: 0 to 366 days, or any length for a wait. It is rounded to 1 ms."""
 
 _TTL_DEFAULT = 30.0
 _RETRY_TIMEOUT_DEFAULT = 5.0
 # No policy allows a longer time.
 _SECONDS_MAX = 366 * 24 * 3_600
+# A wait of 3,000 years or so counts as one without a limit.
+WAIT_SECONDS_MAX = 10**11
 _PERMITS_MAX = 1_000_000
 _FILE_CONTENT = re.compile(r"-----BEGIN|^\s*kunci_[0-9a-f]{16}_")
 
@@ -56,8 +58,9 @@ class ClientOptions(TypedDict, total=False):
     owner: str | None
     """The name under which others see the client's locks: 1 to 128 bytes. Default: `host-pid`."""
     retry_timeout: Duration
-    """How long an acquire is retried on unavailable servers. Default: 5 s. An acquire that gets no
-    answer fails this long after its wait, or 5 s after it if that is later."""
+    """How long an acquire is retried on unavailable servers. Default: 5 s. One that may be in the
+    queue goes on until its wait is over. An acquire that gets no answer fails this long after its
+    wait, or 5 s after it if that is later."""
     best_effort: bool
     """Whether to take locks on a cluster without a quorum, where a lock may get two holders when a
     node dies or the network splits. Default: acquires there raise `Refused`, code `best_effort`."""
@@ -250,15 +253,15 @@ def seconds(duration: Duration) -> float:
     return duration.total_seconds() if isinstance(duration, timedelta) else duration
 
 
-def nanoseconds(what: str, duration: Duration) -> int:
+def nanoseconds(what: str, duration: Duration, seconds_max: int = _SECONDS_MAX) -> int:
     """Checks a caller's time, and rounds it to the milliseconds that a line can carry."""
     found = seconds(duration)
     # `wait=True` would otherwise mean one second.
     if isinstance(found, bool) or not hasattr(found, "__float__"):
         expected = "expected seconds as a number, such as 30 or 0.5, or a timedelta"
         raise Invalid(f"{what} is {found!r}: {expected}")
-    if not 0 <= float(found) <= _SECONDS_MAX:
-        raise Invalid(f"{what} is {found!r}: expected seconds, from 0 to {_SECONDS_MAX}")
+    if not 0 <= float(found) <= seconds_max:
+        raise Invalid(f"{what} is {found!r}: expected seconds, from 0 to {seconds_max}")
     return round(found * 1_000) * MS
 
 
@@ -267,7 +270,9 @@ def _check_wait(wait: Wait | Duration | None) -> Wait | int:
         return Wait.NO_LIMIT
     if isinstance(wait, Wait):
         return wait
-    if (limit := nanoseconds("wait", wait)) == 0:
+    if isinstance(found := seconds(wait), int | float) and found >= WAIT_SECONDS_MAX:
+        return Wait.NO_LIMIT
+    if (limit := nanoseconds("wait", wait, WAIT_SECONDS_MAX)) == 0:
         raise Invalid("wait is below 1 ms: use try_acquire not to wait, or None for no limit")
     return limit
 

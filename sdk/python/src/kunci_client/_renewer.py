@@ -29,6 +29,8 @@ class Term(NamedTuple):
     # For a session: its age, and the value that changes when others end one of its leases.
     age: int = 0
     lost: int = 0
+    # For a lease in a session: it lasts until the hold limit that its grant has named.
+    is_at_limit: bool = False
 
 
 class Failure(NamedTuple):
@@ -107,6 +109,9 @@ class Renewer:
         for key in [key for key, plan in self._plans.items() if plan.failed_in_a_row]:
             self._change(key, lambda plan: plan.hurry(now))
 
+    def renew_now(self, key: int, now: int) -> None:
+        self._change(key, lambda plan: plan.hurry(now))
+
     def _near(self, now: int) -> Iterator[int]:
         """Yields the leases whose renewal is due now or soon, so that one write carries all."""
         if not self._renewals or self._renewals[0][0] > now:
@@ -154,7 +159,7 @@ class _Plan:
         deadline = timing.deadline(term.sent_at, term.remaining)
         doubt_at = None if term.is_final else min(term.sent_at + timing.doubt_after, deadline)
         self.timing = timing
-        self.facts = Facts(deadline, doubt_at, term.is_final)
+        self.facts = Facts(deadline, doubt_at, term.is_final, is_at_limit=term.is_at_limit)
         self.is_under_way = False
         earlier = timing.renew_every // (10 * JITTER_MAX) * min(jitter, JITTER_MAX)
         self._renew_every = timing.renew_every - earlier

@@ -20,7 +20,7 @@ class Loss(StrEnum):
 
     DEADLINE = "deadline"
     """No renewal was answered before the client's own deadline. Or renewals have ended, because
-    the library's thread died or the program dropped the lock."""
+    the library's thread died or the lock was left to expire."""
     HOLD_LIMIT = "hold_limit"
     """The policy's maximum hold time is reached."""
     EXPIRED = "expired"
@@ -67,10 +67,12 @@ class Facts(NamedTuple):
     is_final: bool
     is_failing: bool = False
     loss: Loss | None = None
+    # The deadline is a hold limit that a renewal may still raise.
+    is_at_limit: bool = False
 
     def loss_at(self, now: int) -> Loss | None:
         if self.loss is None and now >= self.deadline:
-            return Loss.HOLD_LIMIT if self.is_final else Loss.DEADLINE
+            return Loss.HOLD_LIMIT if self.is_final or self.is_at_limit else Loss.DEADLINE
         return self.loss
 
     def state_at(self, now: int) -> State:

@@ -300,6 +300,8 @@ class Refusal:
     reason: str | None = None
     retry_ms: int | None = None
     delay_ms: int | None = None
+    # For the code `cancelled`: the request had ended before this try.
+    is_repeated: bool = False
     # For the code `held`: who holds the resource.
     status: Listed | None = None
     # For the reason `wrong_cell`.
@@ -408,7 +410,11 @@ def _outcome(result: str, op: str, fields: _Fields) -> Outcome:
             queue = fields.number_or("queue", 0)
             return Renewed(fields.number("ttl_ms"), fields.flag("final"), queue)
         case "C":
-            return Refusal("cancelled") if op == "A" else Cancelled()
+            return (
+                Refusal("cancelled", is_repeated=fields.flag("repeated"))
+                if op == "A"
+                else Cancelled()
+            )
         case "T" if op == "A":
             return Refusal("timed_out")
         case "H" if op == "A":

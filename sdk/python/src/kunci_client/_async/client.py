@@ -80,7 +80,7 @@ class AsyncClient(_BaseClient):
     ) -> AsyncHeldLock | None:
         """Takes a lock if it can be granted without a wait, and otherwise returns `None`.
 
-        Keep the result: a dropped lock expires. Arguments and errors are those of `acquire`.
+        Arguments and errors are those of `acquire`.
         """
         job = self._core.acquire(want(resource, Wait.TRY, options, request_id))
         with unless_taken():

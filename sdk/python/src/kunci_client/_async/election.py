@@ -7,7 +7,8 @@ from typing import TypeVar
 
 from .._bases import _BaseElection
 from .._blocks import finished_async, refuse_generator
-from .._errors import LockInDoubt, Unavailable
+from .._errors import LockLost, Unavailable
+from .._leadership import Leadership
 from .._status import Holder
 from .held import AsyncHeldLock, take
 
@@ -37,9 +38,9 @@ class AsyncElection(_BaseElection):
     async def run(self, body: Callable[[AsyncHeldLock], Awaitable[T]]) -> T:
         """Awaits `body` each time that this candidate becomes the leader.
 
-        At a loss the body is cancelled, and the candidate campaigns again. It does so too when the
-        body raises the error of its lock's `check`. When the body ends in any other way, or the
-        task is cancelled, the candidate resigns.
+        At a loss the body is cancelled. When the body ends, the candidate resigns. If the lock is
+        lost by then, or its last `check` has failed, the candidate logs the body's error, if any,
+        and campaigns again. A cancellation of the task always ends this call.
 
         If the body returns a future, this call returns it, and the candidate leads until it is
         done. After a loss it then doesn't campaign again, so wait for the future in the body.
@@ -48,19 +49,23 @@ class AsyncElection(_BaseElection):
             What the body returned as leader.
 
         Raises:
-            KunciError: As for `campaign`. The body's own errors pass through too.
+            KunciError: As for `campaign`. The errors of a body that still leads pass through too.
         """
         refuse_generator(body)
         task = asyncio.current_task()
         cancelling_before = task.cancelling() if task else 0
         while True:
             lock = await self.campaign()
+            leadership = Leadership(lock)
             try:
                 async with lock:
-                    return await finished_async(lock, body(lock))
-            except LockInDoubt as error:
-                if not lock._is_subject_of(error):
+                    with leadership:
+                        result = await finished_async(lock, body(lock))
+                if not leadership.is_cut_short:
+                    return result
+            except LockLost:
+                if leadership.has_failed:
                     raise
-                # The body's clean-up may have replaced the caller's cancellation with this error.
-                if task and task.cancelling() > cancelling_before:
-                    raise asyncio.CancelledError from error
+            # The body's clean-up may have replaced the caller's cancellation with an error.
+            if task and task.cancelling() > cancelling_before:
+                raise asyncio.CancelledError

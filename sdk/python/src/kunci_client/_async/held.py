@@ -72,7 +72,7 @@ class AsyncHeldLock(_BaseLock[AsyncFlag]):
     """A lock that is renewed until it is released or lost, also while the event loop is blocked.
 
     As an asynchronous context manager it acts as `AsyncClient.lock` does. A lock that is dropped
-    without a release is lost and left to expire, with a `RuntimeWarning`.
+    without a release is renewed until the process ends.
 
     Each of `held`, `uncertain`, `lost` and `final` is an `AsyncFlag`.
     """

@@ -4,15 +4,19 @@ However an acquire ends, it leaves no request behind: one that a server may know
 """
 
 import asyncio
+from collections.abc import Callable
 from functools import partial
+from typing import TypeAlias
 
 from .. import _wire as wire
 from .._clock import MS, SECOND
 from .._errors import (
+    Cancelled,
     Certainty,
     Invalid,
     KunciError,
     LeaseEnded,
+    Refused,
     Retry,
     TimedOut,
     Unavailable,
@@ -20,7 +24,7 @@ from .._errors import (
 )
 from .._log import warn
 from .._names import new_request_id
-from .._options import Wait, Wanted
+from .._options import WAIT_SECONDS_MAX, Wait, Wanted
 from .._renewer import Failure, Term
 from .._state import Loss
 from .._timing import Timing
@@ -48,12 +52,19 @@ from .tries import Decision, Tries
 
 # A candidate asks again after this time, even if a server names a longer one.
 _CAMPAIGN_PAUSE_MAX = 60.0
+# A campaign logs no more than one error in this time.
+_CAMPAIGN_WARNS_EVERY = 60.0
+# The pause of a waiter after its retries have failed. A new leader counts it as attached for 2 s.
+_OUTAGE_PAUSE = 0.5
 # No wait takes more characters in a line.
-_LONGEST_WAIT = 99_999_999_999 * MS
+_LONGEST_WAIT = WAIT_SECONDS_MAX * SECOND - MS
 # The least wait that is left after a redirect or a move. A busy node lets a shorter one time out
 # even if the lock is free.
 _LATER_WAIT_MIN = 100 * MS
 _REDIRECT_WITHIN = 1.0
+
+# Is told each error that a wait outlasts.
+_OnOutage: TypeAlias = Callable[[KunciError], None] | None
 
 
 async def adopt(wanted: Wanted, transferred: Transferred, engine: Engine) -> Lease:
@@ -88,17 +99,25 @@ async def _adopt_in(wanted: Wanted, grant: wire.Granted, engine: Engine, cell: C
 
 async def campaign(wanted: Wanted, engine: Engine) -> Lease:
     """Acquires a lock, through every error that may be retried."""
+    now, quiet_until = engine.reactor.loop.time, 0.0
+
+    def report(error: KunciError) -> None:
+        nonlocal quiet_until
+        if now() >= quiet_until:
+            quiet_until = now() + _CAMPAIGN_WARNS_EVERY
+            warn("the campaign for %r goes on after an error: %s", wanted.resource, str(error))
+
     while True:
         try:
-            return await acquire(wanted, engine)
+            return await acquire(wanted, engine, report)
         except KunciError as error:
             if error.retry is Retry.NEVER:
                 raise
-            warn("the campaign for %r goes on after an error: %s", wanted.resource, str(error))
+            report(error)
             await asyncio.sleep(min(max(error.retry_after, PAUSE), _CAMPAIGN_PAUSE_MAX))
 
 
-async def acquire(wanted: Wanted, engine: Engine) -> Lease:
+async def acquire(wanted: Wanted, engine: Engine, on_outage: _OnOutage = None) -> Lease:
     """Acquires a lock, as soon as the client may ask for it."""
     if wanted.wait is Wait.TRY:
         return await _ask(wanted, engine)
@@ -114,23 +133,28 @@ async def acquire(wanted: Wanted, engine: Engine) -> Lease:
     else:
         await engine.waits.acquire()
     try:
-        return await _ask(wanted, engine, waited)
+        return await _ask(wanted, engine, waited, on_outage)
     finally:
         engine.waits.release()
 
 
-async def _ask(wanted: Wanted, engine: Engine, waited: int = 0) -> Lease:
+async def _ask(
+    wanted: Wanted, engine: Engine, waited: int = 0, on_outage: _OnOutage = None
+) -> Lease:
     """Sends one request after another, until there is a lease or the wait is over."""
     began_at = asked_at = engine.clock()
-    has_lost_session = False
+    has_lost_session = was_queued = False
     while True:
         wait = _rest_of(wanted.wait, waited + asked_at - began_at)
-        request = _Request(wanted, wait, engine)
+        request = _Request(wanted, wait, engine, was_queued=was_queued)
         try:
-            return await request.run()
+            return await request.run(on_outage)
         except TimedOut:
-            # Without a limit, only the policy's longest wait is over.
+            # Below feature level 9, a wait without a limit ends at the policy's longest wait.
             if wanted.request_id or wait is not Wait.NO_LIMIT:
+                raise
+        except Cancelled:
+            if wanted.request_id or wait is Wait.TRY or not request.was_dropped:
                 raise
         except LeaseEnded:
             if request.session and request.session.facts.loss and not has_lost_session:
@@ -139,6 +163,8 @@ async def _ask(wanted: Wanted, engine: Engine, waited: int = 0) -> Lease:
             # The lease was granted while no connection was up, and has ended since.
             if wanted.request_id or wait is Wait.TRY:
                 raise
+        finally:
+            was_queued = request.was_queued
         if (engine.clock() - asked_at) / SECOND < PAUSE:
             await asyncio.sleep(PAUSE)
         asked_at = engine.clock()
@@ -150,6 +176,11 @@ def _rest_of(wait: Wait | int, waited: int) -> Wait | int:
     if wait - waited < MS:
         raise timed_out()
     return wait - waited
+
+
+def _is_outage(error: KunciError) -> bool:
+    is_temporary = isinstance(error, Refused) and error.retry is Retry.AFTER
+    return is_temporary or isinstance(error, Unavailable | Unreachable)
 
 
 def _suits_session(wanted: Wanted, engine: Engine) -> bool:
@@ -183,20 +214,27 @@ def _line(
 class _Request:
     """Asks under one request id, in as many cells as that takes."""
 
-    def __init__(self, wanted: Wanted, wait: Wait | int, engine: Engine) -> None:
+    def __init__(
+        self, wanted: Wanted, wait: Wait | int, engine: Engine, *, was_queued: bool
+    ) -> None:
         self._wanted, self._wait, self._engine = wanted, wait, engine
         self._id = wanted.request_id or new_request_id()
         self._began_at, self._cells_asked = engine.clock(), 0
+        # The end of the wait, on the loop's clock.
+        self._ends_at = engine.reactor.loop.time() + limits_of(wait)[0]
+        # This request, or an earlier one of the same acquire, may have been in a queue.
+        self.was_queued = was_queued
+        # It was taken out of the queue while it had no open call.
+        self.was_dropped = False
         # The session of the newest try.
         self.session: Session | None = None
         # The cells that may have the request. None gets a cancel before the end, because a redirect
         # may lead back to it, or after a grant, which shows that no other cell owns the resource.
         self._to_cancel: dict[Cell, Session | None] = {}
 
-    async def run(self) -> Lease:
-        waits_for, _ = limits_of(self._wait)
+    async def run(self, on_outage: _OnOutage) -> Lease:
         try:
-            return await routed(self._engine, self._wanted.resource, self._ask_in, waits_for)
+            return await self._ask_through_outages(on_outage)
         except (Exception, asyncio.CancelledError) as error:
             for cell, session in self._to_cancel.items():
                 self._engine.take_back(cell, self._wanted, self._id, session)
@@ -204,12 +242,30 @@ class _Request:
                 error.certainty = Certainty.UNKNOWN
             raise
 
+    async def _ask_through_outages(self, on_outage: _OnOutage) -> Lease:
+        """Asks again while a request that may be in a queue has some of its wait left."""
+        now = self._engine.reactor.loop.time
+        left, _ = limits_of(self._wait)
+        while True:
+            try:
+                return await routed(self._engine, self._wanted.resource, self._ask_in, left)
+            except KunciError as error:
+                if not self.was_queued or not _is_outage(error) or now() >= self._ends_at:
+                    raise
+                if on_outage:
+                    on_outage(error)
+            await asyncio.sleep(min(_OUTAGE_PAUSE, self._ends_at - now()))
+            left = self._ends_at - now()
+
     async def _ask_in(self, cell: Cell) -> Lease:
         wanted, engine = self._wanted, self._engine
         self._cells_asked += 1
         if self._wait is not Wait.NO_LIMIT:
             await cell.links.first_lookup()
         session = self.session = await _find_session(wanted, engine, cell)
+        if (earlier := self._to_cancel.get(cell)) and earlier.facts.loss:
+            # A request id stays with the session in which it was first sent.
+            raise LeaseEnded(earlier.facts.loss)
         wait = self._wait_left(cell)
         request = _line(wanted, wait, self._id, engine, session.proof if session else None)
         if wanted.also and (size := request.bytes_max()) > wire.LINE_BYTES_MAX:
@@ -221,7 +277,7 @@ class _Request:
         if session:
             session.acquires += 1
         try:
-            decision = await decide(cell.links, request, wait, retries)
+            decision = await self._decide(cell, request, wait, retries)
             grant = self._grant_in(decision.outcome, cell, retries.certainty)
             if session:
                 kept = cell.keeper.keep_in(session, wanted, grant, decision.sent_at)
@@ -229,7 +285,7 @@ class _Request:
                     return kept
                 engine.discard_grant(cell, wanted, grant, session)
                 raise LeaseEnded(kept)
-            return await _hand_out(wanted, grant, decision.sent_at, engine, cell)
+            return await self._hand_out(grant, decision.sent_at, cell)
         except (Exception, asyncio.CancelledError) as error:
             is_refused = isinstance(error, NotHere) or (
                 isinstance(error, KunciError) and error.certainty is Certainty.NOT_APPLIED
@@ -245,6 +301,35 @@ class _Request:
             if session:
                 session.acquires -= 1
                 session.used_at = engine.clock()
+
+    async def _decide(
+        self, cell: Cell, request: wire.Request, wait: Wait | int, retries: Retries
+    ) -> Decision:
+        """Is `decide`, and notes what its tries show about the request's place in the queue."""
+        waiters = 0 if wait is Wait.TRY else 1
+        cell.links.view.waiters += waiters
+        try:
+            decision = await decide(cell.links, request, wait, retries)
+        finally:
+            cell.links.view.waiters -= waiters
+            self.was_queued |= retries.may_be_queued
+        match decision.outcome:
+            case wire.Refusal(code="cancelled", is_repeated=True):
+                self.was_queued = self.was_dropped = True
+            case wire.Granted() | wire.Refusal(code="timed_out" | "lease_ended"):
+                self.was_queued = True
+        return decision
+
+    async def _hand_out(self, grant: wire.Granted, sent_at: int, cell: Cell) -> Lease:
+        wanted, engine = self._wanted, self._engine
+        term, timing = Term(sent_at, grant.ttl_ms * MS), wanted.timing
+        # The client doesn't know when the lease began during a wait, and a repeated answer may
+        # leave little time. A renewal gives the lease its full time and an exact deadline.
+        if not _is_exact(term, timing, engine):
+            request = wire.renew(wanted.resource, grant.lease_id)
+            waits_for = self._ends_at - cell.links.loop.time()
+            term = await _renew_at_once(cell.links, request, timing, engine, waits_for)
+        return cell.keeper.keep(wanted, grant, term, is_repeatable=wanted.request_id is not None)
 
     def _may_go_elsewhere(self, error: BaseException) -> bool:
         knows_others = len(self._engine.cells.all()) > 1
@@ -285,28 +370,15 @@ async def _find_session(wanted: Wanted, engine: Engine, cell: Cell) -> Session |
         raise
 
 
-async def _hand_out(
-    wanted: Wanted, grant: wire.Granted, sent_at: int, engine: Engine, cell: Cell
-) -> Lease:
-    term, timing = Term(sent_at, grant.ttl_ms * MS), wanted.timing
-    # The client doesn't know when the lease began during a wait, and a repeated answer may leave
-    # little time. A renewal gives the lease its full time and an exact deadline.
-    if not _is_exact(term, timing, engine):
-        term = await _renew_at_once(
-            cell.links, wire.renew(wanted.resource, grant.lease_id), timing, engine
-        )
-    return cell.keeper.keep(wanted, grant, term, is_repeatable=wanted.request_id is not None)
-
-
 def _is_exact(term: Term, timing: Timing, engine: Engine) -> bool:
     return engine.clock() - term.sent_at <= timing.margin and term.remaining >= timing.ttl // 2
 
 
 async def _renew_at_once(
-    links: Links, request: wire.Request, timing: Timing, engine: Engine
+    links: Links, request: wire.Request, timing: Timing, engine: Engine, waits_for: float = 0
 ) -> Term:
-    """Retries a renewal until the retry timeout or the lease ends."""
-    give_up_at = links.loop.time() + min(timing.ttl / SECOND, engine.retry_timeout)
+    """Retries a renewal until the lease ends, or both the retry timeout and the wait are over."""
+    give_up_at = links.loop.time() + min(timing.ttl / SECOND, max(engine.retry_timeout, waits_for))
     failed = 0
     with Tries(links, request) as tries:
         while True:

@@ -163,8 +163,9 @@ class Connection(asyncio.BufferedProtocol):
     def _receive(self, answer: wire.Answer) -> None:
         outcome = answer.outcome
         is_stranger = isinstance(outcome, wire.Refusal) and outcome.code == "unauthenticated"
-        if isinstance(outcome, wire.Refusal) and is_stranger and self._shown is not None:
-            outcome.detail = _TOKEN_REFUSED
+        if isinstance(outcome, wire.Refusal) and is_stranger:
+            has_none = self._shown is None
+            outcome.detail = outcome.detail + self._token.advice() if has_none else _TOKEN_REFUSED
         if is_stranger and self._token.has_replaced(self._shown):
             # Nothing was applied, and a new connection shows the newer token.
             self.close("its access token was replaced")

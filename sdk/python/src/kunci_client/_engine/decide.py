@@ -6,6 +6,7 @@ Repeating is safe, because each request names a request id or a lease, or only r
 import asyncio
 import math
 from collections.abc import Callable
+from typing import TypeGuard
 
 from .. import _wire as wire
 from .._clock import SECOND
@@ -13,7 +14,7 @@ from .._errors import Certainty, KunciError, Unavailable
 from .._options import Wait
 from .call import Fate, NoAnswer
 from .links import Links
-from .refusals import PAUSE, Passing, describe, is_not_here, is_wrong_cell, unreachable
+from .refusals import PAUSE, Passing, describe, is_wrong_cell, unreachable
 from .tries import Decision, Tries
 
 # How long a release, transfer, cancellation or status request is repeated, and an answer may take.
@@ -37,6 +38,8 @@ class Retries:
     def __init__(self, limit: float) -> None:
         self.limit = limit
         self.certainty = Certainty.NOT_APPLIED
+        # A try was sent, and wasn't refused with `applied=no`.
+        self.may_be_queued = False
         self._refused_since: float | None = None
         self._last_refusal: Passing | None = None
         self._last_failure = "no answer came"
@@ -49,7 +52,10 @@ class Retries:
             self._last_refusal = result
             may_be_applied = result.refusal.may_be_applied
         if may_be_applied:
-            self.certainty = Certainty.UNKNOWN
+            self.note_unknown()
+
+    def note_unknown(self) -> None:
+        self.certainty, self.may_be_queued = Certainty.UNKNOWN, True
 
     def waited_long(self) -> None:
         """Notes that the request may have been in the queue, so earlier refusals don't count."""
@@ -93,7 +99,7 @@ async def decide(
             tried_at = now()
             result = await tries.next(within)
             if tries.was_resent:
-                retries.certainty = Certainty.UNKNOWN
+                retries.note_unknown()
             if isinstance(result, Decision):
                 return result
             was_long = now() - tried_at >= _WAITED_LONG
@@ -135,16 +141,18 @@ def limits_of(wait: Wait | int) -> tuple[float, float | None]:
 
 
 async def retry_briefly(
-    links: Links, request: wire.Request, *, stays: bool = False
+    links: Links,
+    request: wire.Request,
+    also_after: Callable[[wire.Outcome], TypeGuard[wire.Refusal]] | None = None,
 ) -> wire.Outcome:
     """Repeats a request every 200 ms until it is decided, for 5 s at most.
 
-    For a request that `stays` with the cell of its lease, `wrong_cell` and `moving` decide nothing.
+    The refusals that `also_after` selects decide nothing.
     """
 
     async def try_next() -> Decision | Passing | NoAnswer | None:
         result = await tries.next(_RETRY_ANSWER_WITHIN)
-        if stays and isinstance(result, Decision) and is_not_here(result.outcome):
+        if also_after and isinstance(result, Decision) and also_after(result.outcome):
             return Passing(result.outcome)
         return result
 

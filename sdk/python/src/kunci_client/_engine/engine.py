@@ -59,6 +59,8 @@ class Engine(BaseEngine):
         if unused := [(cell, each) for cell, each in sessions if not each.leases]:
             for cell, session in unused:
                 cell.keeper.end_session(session)
+            # A session that has to expire ends without a chore.
+            self.settle()
         elif self.stopping is None and not any(cell.keeper.leases for cell in cells):
             self.stopping = self.reactor.loop.create_task(self._stop())
         elif self.stopping is None or self.stopping.done():

@@ -40,13 +40,17 @@ def give_back(
 def let_expire(lease: Lease) -> None:
     """Gives up a lease whose work may go on. Others get it after its TTL and lock-delay."""
     if lease.session and lease.key in lease.keeper.leases:
-        # Such a lease lasts as long as its session, so the client counts the time.
-        after = (lease.timing.ttl + lease.lock_delay) / SECOND
-        lease.engine.reactor.loop.call_later(after, give_back, lease)
+        expire_in_session(lease)
         lease.notify()
     else:
         _stop_keeping(lease)
         lease.engine.settle()
+
+
+def expire_in_session(lease: Lease) -> None:
+    """Counts the TTL and the lock-delay of a lease that would last as long as its session."""
+    after = (lease.timing.ttl + lease.lock_delay) / SECOND
+    lease.engine.reactor.loop.call_later(after, give_back, lease)
 
 
 def pass_on(

@@ -1,7 +1,8 @@
 """Keeps one cell's leases: sends the renewals that the renewer asks for, and tells the holders.
 
 To the renewer, a session is one lease, and a keep is its renewal. A lease in a session has the
-session's facts, and goes to the renewer itself only when it is final.
+session's facts until it is near the hold limit that its grant has named. From then on it is renewed
+singly, because only the answer to a renewal says whether the policy has raised that limit.
 """
 
 import asyncio
@@ -21,6 +22,7 @@ from .._state import EXPLANATIONS, OWN_LOSSES, Facts, Loss
 from .._timing import Timing
 from .base import BaseEngine
 from .connection import LATE_ANSWER_WITHIN
+from .give_up import expire_in_session
 from .lease import End, Lease
 from .links import Links
 from .refusals import Passing, astray, ending
@@ -90,7 +92,7 @@ class Keeper:
         lease.session, lease.current_at, lease.end_age = session, grant.lost, end_age
         session.leases.add(lease)
         if end_age < term.age + term.remaining:
-            self._make_final(lease, term, 0)
+            self._renew_singly(lease, term, 0)
         return lease
 
     def keep_session(self, proof: wire.Proof, timing: Timing, term: Term) -> None:
@@ -122,7 +124,7 @@ class Keeper:
         now = self._clock()
         # All are lost before the first holder is told, which takes longer.
         for lease in leases:
-            own_loss = lease.facts.loss_at(now) if lease.facts.is_final else None
+            own_loss = lease.facts.loss_at(now) if lease.is_single else None
             lease.facts = lease.facts._replace(loss=own_loss or loss)
             lease.end(End(own_loss or loss))
         for lease in leases:
@@ -188,7 +190,7 @@ class Keeper:
         lease.watchers.clear()
 
     def lose(self, lease: Lease, loss: Loss) -> None:
-        if lease.session and loss is Loss.DEADLINE:
+        if lease.session and not lease.is_single and loss is Loss.DEADLINE:
             # A holder saw the deadline pass just before a keep was applied.
             self.lose_session(lease.session, loss)
         elif lease.key in self.leases:
@@ -226,7 +228,7 @@ class Keeper:
         now = self._clock()
         due = self._renewer.due(now)
         for key, facts in due.changed:
-            # The loss of a session takes its final leases along.
+            # The loss of a session takes its single leases along.
             if entry := self._planned.get(key):
                 self._publish(entry, facts)
         for key in due.renew:
@@ -310,21 +312,23 @@ class Keeper:
         self._set_timer()
 
     def _apply_hold_limits(self, session: Session, term: Term) -> None:
-        """Makes the leases final that a keep would extend beyond their hold limits."""
+        """Singles out the leases that a keep would extend beyond their hold limits."""
         if (reach := term.age + term.remaining) <= session.term.age + session.term.remaining:
             return
         session.term = term
         for lease in [lease for lease in session.leases if lease.end_age < reach]:
-            if not lease.facts.is_final:
+            if not lease.is_single:
                 # As with any renewal, the deadline that the lease has stays valid.
-                self._make_final(
+                self._renew_singly(
                     lease, term, lease.facts.deadline + lease.timing.margin - term.sent_at
                 )
 
-    def _make_final(self, lease: Lease, term: Term, at_least: int) -> None:
-        final = Term(term.sent_at, max(lease.end_age - term.age, at_least), is_final=True)
-        self._planned[lease.key] = lease
-        self._publish(lease, self._plan(lease.key, lease.timing, final))
+    def _renew_singly(self, lease: Lease, term: Term, at_least: int) -> None:
+        own = Term(term.sent_at, max(lease.end_age - term.age, at_least), is_at_limit=True)
+        lease.is_single, self._planned[lease.key] = True, lease
+        self._publish(lease, self._plan(lease.key, lease.timing, own))
+        self._renewer.renew_now(lease.key, self._clock())
+        self._set_timer()
 
     def _publish(self, entry: Lease | Session, facts: Facts | None) -> None:
         if facts is None:
@@ -342,6 +346,9 @@ class Keeper:
             lease.end(End(facts.loss))
             if lease.session and facts.loss in OWN_LOSSES:
                 lease.session.must_expire = True
+                if not facts.is_final:
+                    # An unanswered renewal may have raised its limit, and keeps would prolong it.
+                    expire_in_session(lease)
             self.forget(lease)
             warn("the lock on %r is lost: %s", lease.resource, EXPLANATIONS[facts.loss])
             self._engine.settle()

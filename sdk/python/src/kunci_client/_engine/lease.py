@@ -57,6 +57,8 @@ class Lease:
     # this lease's hold limit.
     current_at: int = 0
     end_age: int = 0
+    # In a session: it is near that limit, so it has its own renewals and facts.
+    is_single: bool = False
     # The engine sets this when the release or the transfer begins.
     is_given_back: bool = False
     # The engine calls these after each change. They are the library's own, and never block.

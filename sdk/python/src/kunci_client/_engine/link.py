@@ -24,6 +24,8 @@ _LIMIT_STEPS = 10
 # A broken link is tried again this often: in the background, and when a call needs it.
 _RETRY_EVERY = 3.0
 _RETRY_AT_ONCE_EVERY = 0.1
+# The same while an acquire waits, which has to reach a new leader within 2 s to keep its turn.
+_RETRY_FOR_WAITERS_EVERY = 0.75
 
 
 class Health(IntEnum):
@@ -168,11 +170,14 @@ class Link:
 
     async def _rest(self) -> None:
         self._view.link_settled.set()
+        retry_at = self._loop.time() + _RETRY_EVERY
         while True:
             with suppress(TimeoutError):
-                async with asyncio.timeout(None if self.is_of_other_cell else _RETRY_EVERY):
+                pause = None if self.is_of_other_cell else _RETRY_FOR_WAITERS_EVERY
+                async with asyncio.timeout(pause):
                     await self._wanted.wait()
-            if self._wanted.is_set() or not self._view.skips_retry(self.address):
+            is_due = self._view.waiters > 0 or self._loop.time() >= retry_at
+            if self._wanted.is_set() or (is_due and not self._view.skips_retry(self.address)):
                 return
 
     async def _serve(self, connection: Connection) -> str:

@@ -2,11 +2,11 @@
 
 import asyncio
 import math
-import time
 from collections.abc import Callable
 
 from .. import _wire as wire
 from .._options import Settings
+from .._own_time import own_time
 from .link import Health, Link
 from .reactor import Reactor
 from .refusals import unreachable
@@ -156,7 +156,7 @@ class Links:
         is_change = old is not None and old.term < new.term
         for link in self._all():
             if link.has_old_term() or (is_change and link.is_behind()):
-                self.view.http_failed_at[link.address] = time.monotonic()
+                self.view.http_failed_at[link.address] = own_time.monotonic()
                 link.overtake()
             elif not link.is_connected() and (new.is_here or link.is_behind()):
                 link.overtake()

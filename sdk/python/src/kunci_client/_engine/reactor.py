@@ -12,7 +12,6 @@ import selectors
 import socket
 import sys
 import threading
-import time
 import traceback
 from collections import deque
 from collections.abc import Callable
@@ -24,6 +23,7 @@ from weakref import WeakSet
 from .._courier import Courier
 from .._errors import SHORTAGES, exhausted
 from .._log import log_courier, warn
+from .._own_time import own_time
 from .._reserve import spend_reserve
 from .._sockets import take_over
 from .._threads import (
@@ -131,7 +131,7 @@ class Reactor:
         self._ended_wait: object = None
         self._polled_at = self._checked_at = 0.0
         self._selector = _Selector(self._select)
-        self.loop = asyncio.SelectorEventLoop(self._selector)
+        self.loop = _Loop(self._selector)
         self.loop.set_debug(False)
         # The loop has made the two sockets that wake it, and offers no way to choose them.
         inner: Any = self.loop
@@ -299,7 +299,7 @@ class Reactor:
 
     def _select(self, select: Callable[[float | None], _Events], timeout: float | None) -> _Events:
         self._raise_if_failed()
-        if timeout == 0 and time.monotonic() - self._polled_at < _POLL_EVERY:
+        if timeout == 0 and own_time.monotonic() - self._polled_at < _POLL_EVERY:
             return []
         self._wake_callers()
         # `post` appends and then reads `_wait`; this sets `_wait` and then reads the inbox. So one
@@ -312,7 +312,7 @@ class Reactor:
         finally:
             self._wait = None
             self._running.acquire()
-        self._polled_at = time.monotonic()
+        self._polled_at = own_time.monotonic()
         if self._polled_at - self._checked_at >= _CHECK_EVERY:
             self._checked_at = self._polled_at
             self.check()
@@ -332,6 +332,13 @@ class Reactor:
         while self._outbox:
             loop, futures = self._outbox.popitem()
             call_on(loop, partial(resolve, *futures))
+
+
+class _Loop(asyncio.SelectorEventLoop):
+    """An event loop whose timers go on while a test has frozen the program's time."""
+
+    def time(self) -> float:
+        return own_time.monotonic()
 
 
 class _Selector(SystemSelector):  # type: ignore[misc]  # The base is chosen at the import.

@@ -86,10 +86,16 @@ def is_wrong_cell(outcome: wire.Outcome) -> bool:
     return isinstance(outcome, wire.Refusal) and outcome.cell is not None
 
 
-def is_not_here(outcome: wire.Outcome) -> TypeGuard[wire.Refusal]:
-    return isinstance(outcome, wire.Refusal) and (
-        outcome.cell is not None or (outcome.code, outcome.reason) == ("not_ready", "moving")
+def is_moving(outcome: wire.Outcome) -> TypeGuard[wire.Refusal]:
+    return (
+        isinstance(outcome, wire.Refusal)
+        and outcome.code == "not_ready"
+        and outcome.reason == "moving"
     )
+
+
+def is_not_here(outcome: wire.Outcome) -> TypeGuard[wire.Refusal]:
+    return is_wrong_cell(outcome) or is_moving(outcome)
 
 
 def raise_if_not_here(outcome: wire.Outcome) -> None:

@@ -13,7 +13,7 @@ from .._transferred import Transferred
 from .decide import retry_briefly, retry_slowly
 from .lease import Lease
 from .links import Links
-from .refusals import ending, error_of, is_not_here
+from .refusals import ending, error_of, is_moving, is_not_here
 from .session import Session
 
 _Releasable = Lease | wire.Granted | Transferred
@@ -25,7 +25,7 @@ async def release(
     """Releases a lease within 5 s, or returns why not."""
     try:
         request = wire.release(resource, lease.lease_id, close_for // MS, _proof(session))
-        outcome = await retry_briefly(links, request, stays=True)
+        outcome = await retry_briefly(links, request, also_after=is_not_here)
         if isinstance(outcome, wire.Released):
             return None
         if loss := ending(outcome):
@@ -73,7 +73,7 @@ async def cancel(
         await release_grant(await retry_slowly(links, request, _is_answer))
 
     try:
-        outcome = await retry_briefly(links, request)
+        outcome = await retry_briefly(links, request, also_after=None if session else is_moving)
         if session and is_not_here(outcome):
             # The cancel wasn't recorded. A grant is unlikely, but would never expire.
             session.while_kept(cancel_later())

@@ -58,10 +58,10 @@ class Session:
             task.cancel()
 
     def share(self, facts: Facts, clock: Clock) -> None:
-        """Gives new facts to the leases that aren't final, and tells their watchers if needed."""
+        """Gives new facts to the leases that rely on keeps, and tells their watchers if needed."""
         before, self.facts = self.facts, facts
         for lease in self.leases:
-            if not lease.facts.is_final:
+            if not lease.is_single:
                 lease.facts = facts
         # The clock is read last, because a holder may have seen the old facts until now.
         now = clock()

@@ -9,7 +9,7 @@ from .._transferred import Transferred
 from .decide import retry_briefly
 from .lease import Lease
 from .links import Links
-from .refusals import astray, ending, error_of
+from .refusals import astray, ending, error_of, is_not_here
 from .release import release
 
 
@@ -24,7 +24,7 @@ async def transfer(links: Links, lease: Lease, to: Recipient) -> Transferred | K
         request_id=new_request_id(),
     )
     try:
-        outcome = await retry_briefly(links, request, stays=True)
+        outcome = await retry_briefly(links, request, also_after=is_not_here)
         is_granted = isinstance(outcome, wire.Granted) and outcome.is_usable()
         if not is_granted and not isinstance(outcome, wire.Refusal):
             raise astray()

@@ -49,6 +49,8 @@ class ClusterView:
         self.addresses: list[str] = []
         self.leader: str | None = None
         self.links_up = self.connections_made = 0
+        # How many acquires wait in this cluster.
+        self.waiters = 0
         # This is set whenever a link has come up or failed.
         self.link_settled = asyncio.Event()
         self.cluster = identity if isinstance(identity, str) else None

@@ -6,7 +6,6 @@ import math
 import os
 import socket
 import threading
-import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing, contextmanager, suppress
@@ -16,6 +15,7 @@ from typing import Any, Generic, TypeVar
 from .._engine.job import SIGNALS_EVERY
 from .._engine.reactor import call_on
 from .._errors import Certainty, Closed, KunciError, thread_died
+from .._own_time import own_time
 from .._sockets import OwnSocket
 from .._threads import Wakeup
 
@@ -92,10 +92,10 @@ class Feed(Generic[T]):
 
     def next(self, timeout: float = math.inf) -> T:
         """Returns the next result. Raises the read's error, `Closed` or `TimeoutError`."""
-        until, changes = time.monotonic() + timeout, Wakeup()
+        until, changes = own_time.monotonic() + timeout, Wakeup()
         with self._waking(changes.wake):
             while (result := self._take()) is None:
-                if not (left := until - time.monotonic()) > 0:
+                if not (left := until - own_time.monotonic()) > 0:
                     raise TimeoutError
                 changes.wait(min(left, SIGNALS_EVERY))
         return result

@@ -1,7 +1,6 @@
 """Sends a GET to one node after another, until one of the client's cluster answers it."""
 
 import json
-import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from http import HTTPStatus
@@ -16,6 +15,7 @@ from .._engine.view import ClusterView
 from .._errors import KunciError, Refused, Unavailable
 from .._names import split_address
 from .._options import Settings
+from .._own_time import own_time
 from .feed import Stop
 from .stream import Stream, connect
 
@@ -53,7 +53,7 @@ class Nodes:
         """Yields what `read` makes of a response, whose connection lasts as long as the block."""
         given = {name: value for name, value in query.items() if value not in (None, "")}
         target = f"{path}?{urlencode(given, quote_via=quote)}".removesuffix("?")
-        give_up_at = time.monotonic() + self.retry_timeout
+        give_up_at = own_time.monotonic() + self.retry_timeout
         while True:
             failures: dict[str, Exception] = {}
             for address in self._addresses():
@@ -72,14 +72,14 @@ class Nodes:
                         return
                 self.avoid_last()
             failure = self._sum_up(failures)
-            if isinstance(failure, Refused) or time.monotonic() + PAUSE >= give_up_at:
+            if isinstance(failure, Refused) or own_time.monotonic() + PAUSE >= give_up_at:
                 raise failure
             self.stop.sleep(PAUSE)
 
     def avoid_last(self) -> None:
         """Puts the node that was asked last behind the others."""
         self.stop.check()
-        self._view.http_failed_at[self._address] = time.monotonic()
+        self._view.http_failed_at[self._address] = own_time.monotonic()
 
     def _addresses(self) -> list[str]:
         members = self._view.members if self._settings.discover else []
@@ -108,7 +108,7 @@ class Nodes:
                 self._cluster = self._cluster or found
                 return response
             if response.status != HTTPStatus.UNAUTHORIZED or not token.has_replaced(shown):
-                raise _error_in(response)
+                raise _error_in(response, token.advice())
             stack.close()
 
     def _send(self, target: str, token: str | None, stack: ExitStack) -> HTTPResponse:
@@ -142,10 +142,12 @@ def refusal_of(problem: Any) -> wire.Refusal:
     )
 
 
-def _error_in(response: HTTPResponse) -> Exception:
+def _error_in(response: HTTPResponse, token_advice: str) -> Exception:
     if response.headers.get_content_type() != "application/problem+json":
         return ConnectionError(f"it answers HTTP {response.status}: expected a kunci node")
     refusal = refusal_of(read_json(response))
+    if response.status == HTTPStatus.UNAUTHORIZED:
+        refusal.detail += token_advice
     if response.status == HTTPStatus.SERVICE_UNAVAILABLE or is_not_here(refusal):
         return Unavailable(describe(refusal), code=refusal.code, retry=PAUSE)
     return error_of(refusal)

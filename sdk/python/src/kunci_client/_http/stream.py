@@ -10,11 +10,11 @@ import select
 import socket
 import ssl
 import sys
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, TypeVar
 
+from .._own_time import own_time
 from .._sockets import OwnSocket
 
 T = TypeVar("T")
@@ -95,11 +95,11 @@ class Stream:
         return bytes(self._when_ready(self._sock.recv, size, to_write=False))
 
     def _when_ready(self, call: Callable[[Any], T], argument: object, *, to_write: bool) -> T:
-        until = time.monotonic() + self.timeout
+        until = own_time.monotonic() + self.timeout
         while True:
             with suppress(BlockingIOError):
                 return call(argument)
-            if (left := until - time.monotonic()) <= 0:
+            if (left := until - own_time.monotonic()) <= 0:
                 raise TimeoutError("timed out")
             _wait(self._sock, min(left, _CHECK_EVERY), to_write=to_write)
 

@@ -77,12 +77,13 @@ class Client(_BaseClient):
         Args:
             resource: 1 to 256 bytes of UTF-8 in NFC, without control characters, and without
                 white space at its ends.
-            wait: The longest wait, at least 1 ms. `None` sets no limit.
+            wait: The longest wait, at least 1 ms. `None` sets no limit. Once the request may be in
+                the queue, the wait outlasts every outage.
             request_id: 1 to 128 bytes. With the same id and owner, a restarted program gets the
                 same grant. So if this call fails after the grant, the lock isn't released: a
                 repeated request gets it, or it expires. Never use one id for two acquires, and keep
-                it as secret as a lease id. With it, a wait without limit ends at the policy's
-                longest wait. By default each acquire has 128 fresh random bits.
+                it as secret as a lease id. With it, a request that the server has dropped raises
+                `Cancelled`. By default each acquire has 128 fresh random bits.
             stop: An event with which another thread ends the wait. It is read every 50 ms.
             **options: See `LockOptions`.
 
@@ -99,7 +100,7 @@ class Client(_BaseClient):
     ) -> HeldLock | None:
         """Takes a lock if it can be granted without a wait, and otherwise returns `None`.
 
-        Keep the result: a dropped lock expires. Arguments and errors are those of `acquire`.
+        Arguments and errors are those of `acquire`.
         """
         job = self._core.acquire(want(resource, Wait.TRY, options, request_id))
         with unless_taken():

@@ -7,7 +7,8 @@ from typing import TypeVar
 
 from .._bases import _BaseElection
 from .._blocks import finished, refuse_deferred
-from .._errors import Cancelled, LockInDoubt, Unavailable
+from .._errors import Cancelled, LockLost, Unavailable
+from .._leadership import Leadership
 from .._status import Holder
 from .held import HeldLock, take
 
@@ -41,8 +42,9 @@ class Election(_BaseElection):
         """Calls `body` on this thread each time that this candidate becomes the leader.
 
         Python can't stop a thread, so the body has to watch its lock, and `stop` if there is one.
-        When it returns after a loss, or raises the error of its lock's `check`, the candidate
-        campaigns again. When it ends in any other way, the candidate resigns.
+        When the body ends, the candidate resigns. If the lock is lost by then, or its last `check`
+        has failed, the candidate logs the body's error, if any, and campaigns again.
+        `KeyboardInterrupt` and `SystemExit` always end this call.
 
         If the body returns a future, this call returns it, and the candidate leads until it is
         done. After a loss it then doesn't campaign again, so wait for the future in the body.
@@ -51,7 +53,7 @@ class Election(_BaseElection):
             What the body returned as leader, or `None` when `stop` ended a campaign.
 
         Raises:
-            KunciError: As for `campaign`. The body's own errors pass through too.
+            KunciError: As for `campaign`. The errors of a body that still leads pass through too.
             TypeError: `body` is an `async def` or a generator.
         """
         refuse_deferred(body)
@@ -60,9 +62,12 @@ class Election(_BaseElection):
                 lock = self.campaign(stop=stop)
             except Cancelled:
                 return None
+            leadership = Leadership(lock)
             try:
-                with lock:
-                    return finished(lock, body, body(lock))
-            except LockInDoubt as error:
-                if not lock._is_subject_of(error):
+                with lock, leadership:
+                    result = finished(lock, body, body(lock))
+                if not leadership.is_cut_short:
+                    return result
+            except LockLost:
+                if leadership.has_failed:
                     raise

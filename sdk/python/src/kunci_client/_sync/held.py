@@ -2,7 +2,6 @@
 
 import math
 import threading
-import time
 from collections.abc import Callable
 from types import TracebackType
 from typing import Self
@@ -16,6 +15,7 @@ from .._held import BaseFlag
 from .._names import wrong_type
 from .._notices import notice_on_thread
 from .._options import Duration, nanoseconds, recipient, seconds
+from .._own_time import own_time
 from .._state import Loss
 from .._threads import Wakeup
 from .._transferred import Transferred
@@ -32,10 +32,12 @@ class Flag(BaseFlag):
         """
         if timeout is not None and not hasattr(seconds(timeout), "__float__"):
             raise wrong_type("timeout", timeout, "a number of seconds, a timedelta or None")
-        until = math.inf if timeout is None else time.monotonic() + seconds(timeout)
+        until = math.inf if timeout is None else own_time.monotonic() + seconds(timeout)
         changes = Wakeup()
         with self._holding._lease.watching(changes.wake):
-            while (verdict := self._verdict()) is None and (left := until - time.monotonic()) > 0:
+            while (verdict := self._verdict()) is None and (
+                left := until - own_time.monotonic()
+            ) > 0:
                 changes.wait(min(left, SIGNALS_EVERY, self._holding._lease.look_again_in()))
         return bool(verdict)
 
@@ -44,7 +46,7 @@ class HeldLock(_BaseLock[Flag]):
     """A lock that is renewed until it is released or lost. Any thread may use it.
 
     As a context manager it ends as `Client.lock` does. A lock that is dropped without a release
-    is lost and left to expire, with a `RuntimeWarning`.
+    is renewed until the process ends.
 
     Each of `held`, `uncertain`, `lost` and `final` is a `Flag`.
     """
