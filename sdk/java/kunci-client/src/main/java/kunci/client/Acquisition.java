@@ -2,17 +2,24 @@ package kunci.client;
 
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 
 /**
  * One acquire, from its first request to a lock that the caller can rely on. It runs on the loop.
  *
+ * <p>Once its request may be in a queue, only a decision or the end of its own wait ends it. In an
+ * outage it starts one {@link Asking} after another, all with the same request id.
+ *
  * <p>Any thread may fail or cancel the result. The client then cancels the request at the server.
  */
 final class Acquisition {
   /** What is left of a wait that a session has used up, so that a free lock is still granted. */
   private static final Wait SHORTEST = new Wait.UpTo(Nanos.MILLI);
+
+  /** How long after the wait a server's word that it is over may take. */
+  private static final long OVERDUE_AFTER = Nanos.SECOND;
 
   /** The longest that a line can get from a session. */
   private static final SessionProof LONGEST_PROOF =
@@ -25,6 +32,7 @@ final class Acquisition {
   private final long beganAt;
   private final Loop.Timer pause;
   private final Loop.Timer detour;
+  private final Loop.Timer overdue;
   private final long startedAt = Loop.now();
 
   /**
@@ -42,6 +50,12 @@ final class Acquisition {
   private long askedAt;
   private boolean mayUseSession;
   private boolean hasOutlivedSession;
+
+  /** Whether an earlier {@link Asking} may have put a request of this acquire into a queue. */
+  private boolean mayHaveQueued;
+
+  /** The tries of the current request, or null. */
+  private Asking asking;
 
   /** Null before the first request. */
   private Round round;
@@ -61,6 +75,7 @@ final class Acquisition {
     this.result = result;
     beganAt = core.clock.now();
     detour = core.loop.timer(() -> askCell(restOfWait()));
+    overdue = core.loop.timer(this::endOverdueWait);
     pause =
         core.loop.timer(
             () ->
@@ -152,12 +167,33 @@ final class Acquisition {
   }
 
   private void send(Wait left) {
-    open = wanted.request(requestId, left, session == null ? null : session.proof());
-    round = new Asking(cell, open, left, this::decided, this::cellFailed).round;
+    SessionProof proof = session == null ? null : session.proof();
+    if (unsettled.containsKey(cell) && !Objects.equals(unsettled.get(cell).session(), proof)) {
+      // The request id belongs to a session that has ended since.
+      closeRequest();
+      ask(left);
+      return;
+    }
+    open = wanted.request(requestId, left, proof);
+    asking = new Asking(cell, open, left, this::decided, this::cellFailed);
+    round = asking.round;
+    if (left instanceof Wait.UpTo upTo) {
+      overdue.ringAfter(upTo.nanos() + OVERDUE_AFTER);
+    }
     round.tryNext();
   }
 
+  /** The cluster's time stands still in an outage, so a server would end this wait too late. */
+  private void endOverdueWait() {
+    if ((mayHaveQueued || asking.mayHaveArrived())
+        && round.awaitsAnswer()
+        && cell.links.isAnyUp()) {
+      fail(Errors.timedOut().with(Certainty.UNKNOWN));
+    }
+  }
+
   private void decided(Outcome.Decided decided, Certainty ofEarlierTries) {
+    endAsking();
     if (decided.answer() instanceof Answer.Granted grant) {
       if (session == null) {
         granted(grant, decided.sentAt());
@@ -180,6 +216,13 @@ final class Acquisition {
     } else if (session != null && decided.answer().endsSession()) {
       session.lose(decided.answer().ending().orElseThrow());
       sessionEnded(error);
+    } else if (decided.answer().wasCancelledEarlier()
+        && mayHaveQueued
+        && !(wait instanceof Wait.Try)) {
+      // The cluster has dropped the request, because this client was away for too long.
+      askAnew(error);
+    } else if (outlasts(error)) {
+      askAgain();
     } else {
       requestEnded(error);
     }
@@ -189,10 +232,11 @@ final class Acquisition {
     leaveForDetour();
     routing
         .pauseAfter(refusal, wait, Loop.now() - startedAt)
-        .ifPresentOrElse(detour::ringAfter, () -> failUndecided(routing.over(refusal, wait)));
+        .ifPresentOrElse(detour::ringAfter, () -> undecided(routing.over(refusal, wait)));
   }
 
   private void cellFailed(KunciException error) {
+    endAsking();
     if (error.certainty() == Certainty.UNKNOWN) {
       unsettled.put(cell, open);
     }
@@ -200,14 +244,35 @@ final class Acquisition {
       leaveForDetour();
       detour.ringAfter(0);
     } else {
-      leaveCell();
       routing.forgetRoute();
-      failUndecided(error);
+      undecided(error);
     }
   }
 
-  private void failUndecided(KunciException error) {
-    fail(unsettled.isEmpty() ? error : error.with(Certainty.UNKNOWN));
+  private void undecided(KunciException error) {
+    if (outlasts(error)) {
+      askAgain();
+    } else {
+      leaveCell();
+      fail(unsettled.isEmpty() ? error : error.with(Certainty.UNKNOWN));
+    }
+  }
+
+  /** Whether the error is temporary, and the request may have a place to keep. */
+  private boolean outlasts(KunciException error) {
+    return mayHaveQueued && error.retry() == Retry.AFTER && isWaiting();
+  }
+
+  private boolean isWaiting() {
+    return !(wait instanceof Wait.Try) && wait.after(core.clock.now() - beganAt).isPresent();
+  }
+
+  /** Goes on with the same request id, at whichever cell owns the resource by then. */
+  private void askAgain() {
+    leaveForDetour();
+    routing.beginAnew();
+    long left = restOfWait() instanceof Wait.UpTo upTo ? upTo.nanos() : Nanos.FOREVER;
+    detour.ringAfter(Math.min(left, Link.RETRY_FOR_WAITER_EVERY));
   }
 
   private void grantedInSession(Answer.Granted grant) {
@@ -236,20 +301,17 @@ final class Acquisition {
     long giveUpAt = Loop.now() + Math.min(timing.ttl(), core.retryTimeout);
     Request renew = new Request.Renew(wanted.resource(), grant.leaseId(), OptionalLong.empty());
     round =
-        new Round(
-            cell,
-            renew,
-            timing.answerWithin(),
-            outcome -> renewed(grant, Renewal.of(outcome, cell.links.count()), giveUpAt));
+        new Round(cell, renew, timing.answerWithin(), outcome -> renewed(grant, outcome, giveUpAt));
     round.tryNext();
   }
 
-  private void renewed(Answer.Granted grant, Renewal renewal, long giveUpAt) {
+  private void renewed(Answer.Granted grant, Outcome outcome, long giveUpAt) {
+    Renewal renewal = Renewal.of(outcome, cell.links.count());
     if (renewal instanceof Renewal.Renewed time) {
       handOut(cell.keeper.keep(wanted, grant, time));
     } else if (renewal instanceof Renewal.Ended ended) {
       requestEnded(Errors.leaseEnded(ended.how()));
-    } else if (Loop.now() >= giveUpAt) {
+    } else if (Loop.now() >= giveUpAt && (outcome instanceof Outcome.Decided || !isWaiting())) {
       fail(Errors.lostTouch());
     } else {
       boolean hasAnother =
@@ -274,24 +336,36 @@ final class Acquisition {
       requestEnded(error);
     } else {
       hasOutlivedSession = true;
+      mayHaveQueued |= open != null;
       closeRequest();
       ask(restOfWait());
     }
   }
 
   /**
-   * Goes on under a new request id when only the policy's longest wait or an unseen lease has
-   * ended.
+   * Goes on when only an unseen lease has ended, or the longest wait of a cluster at feature level
+   * 8.
    */
   private void requestEnded(KunciException error) {
-    closeRequest();
     boolean waitGoesOn =
         (error.kind() == ErrorKind.TIMED_OUT && wait instanceof Wait.NoLimit)
             || (error.kind() == ErrorKind.LEASE_ENDED && !(wait instanceof Wait.Try));
-    if (waitGoesOn && wanted.requestId() == null) {
+    if (waitGoesOn) {
+      askAnew(error);
+    } else {
+      closeRequest();
+      fail(error);
+    }
+  }
+
+  /** Goes on under a new request id, unless the caller has chosen the id. */
+  private void askAnew(KunciException otherwise) {
+    closeRequest();
+    if (wanted.requestId() == null) {
+      mayHaveQueued = true;
       pause.ringAfter(Loop.now() - askedAt < Round.PAUSE ? Round.PAUSE : 0);
     } else {
-      fail(error);
+      fail(otherwise);
     }
   }
 
@@ -330,8 +404,15 @@ final class Acquisition {
     if (round != null) {
       round.cancel();
     }
+    endAsking();
     open = null;
     leaveSession();
+  }
+
+  private void endAsking() {
+    mayHaveQueued |= asking != null && asking.mayHaveArrived();
+    asking = null;
+    overdue.cancel();
   }
 
   private void leaveSession() {

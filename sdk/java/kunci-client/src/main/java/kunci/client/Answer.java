@@ -24,6 +24,13 @@ sealed interface Answer {
         && "moving".equals(refused.texts.get("reason"));
   }
 
+  /** Whether the request had already left the queue when this try of it arrived. */
+  default boolean wasCancelledEarlier() {
+    return this instanceof Refused refused
+        && refused.code.equals("cancelled")
+        && "true".equals(refused.texts.get("repeated"));
+  }
+
   default boolean isUnauthenticated() {
     return this instanceof Refused refused && refused.code.equals("unauthenticated");
   }

@@ -22,7 +22,8 @@ record AnswerLine(OptionalLong tag, Answer answer) {
 
   private static final long TOKEN_MAX = (1L << 53) - 1;
   private static final Pattern SESSION_ID = Pattern.compile("[0-9a-f]{1,16}");
-  private static final List<String> REFUSAL_TEXTS = List.of("detail", "reason", "holder");
+  private static final List<String> REFUSAL_TEXTS =
+      List.of("detail", "reason", "holder", "repeated");
   private static final List<String> REFUSAL_NUMBERS =
       List.of("retry_ms", "delay_ms", "min_ms", "max_ms", "token", "ttl_ms", "queue");
 

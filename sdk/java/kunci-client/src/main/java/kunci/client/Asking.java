@@ -26,7 +26,10 @@ final class Asking {
   private final long decidedBy;
   private final BiConsumer<Outcome.Decided, Certainty> onDecided;
   private final Consumer<KunciException> onError;
+  private final Links links;
+  private final boolean isTry;
   private boolean mayBeCut = true;
+  private boolean mayHaveArrived;
 
   /** With the decision, {@code onDecided} learns whether an earlier try may still take effect. */
   Asking(
@@ -37,7 +40,8 @@ final class Asking {
       Consumer<KunciException> onError) {
     this.onDecided = onDecided;
     this.onError = onError;
-    boolean isTry = queue instanceof Wait.Try;
+    links = cell.links;
+    isTry = queue instanceof Wait.Try;
     long wait = queue instanceof Wait.UpTo upTo ? upTo.nanos() : isTry ? 0 : Nanos.FOREVER;
     retries = new Retries(cell.core.retryTimeout);
     decidedBy = Loop.now() + wait + cell.core.retryTimeout;
@@ -50,6 +54,11 @@ final class Asking {
     }
   }
 
+  /** Whether a try has ended that was sent, and wasn't refused with {@code applied=no}. */
+  boolean mayHaveArrived() {
+    return mayHaveArrived || round.wasResent();
+  }
+
   private void tried(Outcome outcome) {
     long now = Loop.now();
     boolean tookLong = now - round.triedAt() >= WAITED_LONG;
@@ -59,7 +68,13 @@ final class Asking {
     if (outcome instanceof Outcome.Decided decided) {
       round.cancel();
       onDecided.accept(decided, retries.certainty());
-    } else if (outcome instanceof Outcome.Failed failed) {
+      return;
+    }
+    if (!isTry) {
+      links.retrySoon();
+    }
+    if (outcome instanceof Outcome.Failed failed) {
+      mayHaveArrived |= failed.certainty() == Certainty.UNKNOWN;
       if (tookLong && failed.certainty() == Certainty.UNKNOWN) {
         retries.waitedLong();
         mayBeCut = true;
@@ -71,6 +86,7 @@ final class Asking {
         fail(retries.over(retries.certainty()));
       }
     } else if (outcome instanceof Outcome.Passing passing) {
+      mayHaveArrived |= passing.certainty() == Certainty.UNKNOWN;
       if (tookLong) {
         retries.waitedLong();
       }

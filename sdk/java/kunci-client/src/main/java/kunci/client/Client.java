@@ -256,8 +256,9 @@ public final class Client implements AutoCloseable {
 
     /**
      * Sets how long an acquire is retried while servers answer that they are unavailable, for
-     * example during a leader election. The default is 5 s. An acquire that gets no answer fails
-     * this long after its wait, or 5 s after it if that is later.
+     * example during a leader election. The default is 5 s, and zero turns these retries off. It
+     * doesn't end the wait of a request that may be in the queue. An acquire that gets no answer
+     * fails this long after its wait, or 5 s after it if that is later.
      */
     public Builder retryTimeout(Duration retryTimeout) {
       this.retryTimeout = Objects.requireNonNull(retryTimeout, "retryTimeout");

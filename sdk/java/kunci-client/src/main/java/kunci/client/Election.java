@@ -1,5 +1,6 @@
 package kunci.client;
 
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
@@ -14,6 +15,8 @@ import java.util.concurrent.TimeUnit;
  * the order in which they began to campaign.
  */
 public final class Election implements AutoCloseable {
+  private static final long WARN_EVERY = 60 * Nanos.SECOND;
+
   private final Client client;
   private final String resource;
   private final LockRequest request;
@@ -22,6 +25,42 @@ public final class Election implements AutoCloseable {
   /** How to stop each campaign and body that is under way. */
   private final Set<Runnable> stops = ConcurrentHashMap.newKeySet();
 
+  /** Runs a body once, and notes how its lock stood when it ended. */
+  private static final class Term<E extends Exception> implements LockedTask<E> {
+    private final HeldLock lock;
+    private final LockedTask<E> body;
+
+    /** It stays true if the lock is lost before the body begins. */
+    private boolean endedInDoubt = true;
+
+    /** What the body threw, or null. */
+    Exception error;
+
+    Term(HeldLock lock, LockedTask<E> body) {
+      this.lock = lock;
+      this.body = body;
+    }
+
+    @Override
+    public void run(HeldLock held) throws E, InterruptedException {
+      try {
+        body.run(held);
+      } catch (Exception e) {
+        error = e;
+        throw e;
+      } finally {
+        endedInDoubt = lock.hasFailedCheck || lock.holding.isTakenAway();
+      }
+    }
+
+    /** A loss may also show only in the answer to the release. */
+    boolean wasCutShort() {
+      return endedInDoubt
+          || (!lock.holding.isPassedOn
+              && lock.released.handle((none, e) -> e instanceof LockLostException).getNow(false));
+    }
+  }
+
   Election(Client client, String resource, Duration ttl, String metadata) {
     this.client = client;
     this.resource = resource;
@@ -29,7 +68,8 @@ public final class Election implements AutoCloseable {
   }
 
   /**
-   * Waits without limit until this candidate leads, through every error that may be retried.
+   * Waits without limit until this candidate leads, through every error that may be retried. Such
+   * errors are logged, at most once a minute.
    *
    * @return the leader's lock; releasing it resigns
    * @throws KunciException an error that would come again, or {@link ErrorKind#CLOSED} when the
@@ -38,6 +78,7 @@ public final class Election implements AutoCloseable {
    */
   public HeldLock campaign() throws InterruptedException {
     long pause = 0;
+    long warnAt = Loop.now();
     while (!closed.await(pause, TimeUnit.NANOSECONDS)) {
       CompletableFuture<HeldLock> lock = request.start();
       Runnable stop = onClose(() -> lock.completeExceptionally(closedError()));
@@ -46,6 +87,12 @@ public final class Election implements AutoCloseable {
       } catch (KunciException e) {
         if (e.retry() == Retry.NEVER) {
           throw e;
+        }
+        if (Loop.now() >= warnAt) {
+          warnAt = Loop.now() + WARN_EVERY;
+          warn(
+              "the campaign for " + resource + " goes on after an error: " + e.getMessage(),
+              /* cause= */ null);
         }
         pause = Math.max(Round.PAUSE, e.retryAfter().toNanos());
       } finally {
@@ -62,14 +109,16 @@ public final class Election implements AutoCloseable {
 
   /**
    * Campaigns, and runs the body on this thread while this candidate leads. At a loss it interrupts
-   * the body, waits for its end, and campaigns again. It also resigns and campaigns again when the
-   * body throws because {@link HeldLock#check} found the leader's lock uncertain. It resigns and
-   * returns when the body ends by itself, or this election is closed.
+   * the body, and waits for its end.
+   *
+   * <p>If the lock is lost when the body ends, or its last {@link HeldLock#check} has failed, this
+   * method resigns, logs the body's exception if there is one, and campaigns again. Otherwise it
+   * resigns, and ends as the body did. It also resigns and returns when this election is closed.
    *
    * <p>An interrupt from elsewhere ends it too. But a thread has one interrupt status, so an
    * interrupt at the moment of a loss can be taken for that loss; {@link #close} is never missed.
    *
-   * @throws E the body's own error, after resigning
+   * @throws E the body's own error, if its lock was in no doubt
    * @throws KunciException as {@link #campaign} does
    * @throws InterruptedException when somebody else interrupted the campaign or the body
    */
@@ -97,27 +146,40 @@ public final class Election implements AutoCloseable {
     stops.forEach(Runnable::run);
   }
 
-  /** Runs the body for one term, and tells whether it ended by itself. */
+  /** Runs the body for one term, and tells whether that ends {@link #run}. */
   private <E extends Exception> boolean lead(HeldLock lock, LockedTask<E> body)
       throws E, InterruptedException {
     Scope scope = new Scope(lock);
+    Term<E> term = new Term<>(lock, body);
     Runnable stop = onClose(() -> scope.stop(closedError()));
     try {
-      scope.run(body);
-      return true;
-    } catch (LockLostException e) {
-      if (!e.resource().equals(resource)) {
+      scope.run(term);
+      if (!term.wasCutShort()) {
+        return true;
+      }
+    } catch (InterruptedException fromElsewhere) {
+      throw fromElsewhere;
+    } catch (Exception e) {
+      if (!term.wasCutShort()) {
         throw e;
       }
-      return false;
-    } catch (LockUncertainException e) {
-      if (!e.resource().equals(resource)) {
-        throw e;
-      }
-      return false;
     } finally {
       stops.remove(stop);
     }
+    if (term.error != null) {
+      warn(
+          "the leader of "
+              + resource
+              + " campaigns again, as its lock is lost or uncertain; its body failed: "
+              + term.error,
+          term.error);
+    }
+    return false;
+  }
+
+  /** The cause may be null. */
+  private static void warn(String message, Exception cause) {
+    Workers.logger().log(Level.WARNING, message, cause);
   }
 
   private Runnable onClose(Runnable stop) {

@@ -37,6 +37,11 @@ public final class HeldLock implements AutoCloseable {
   /** The thread that began a transfer, or null. */
   volatile Thread transferredBy;
 
+  /**
+   * Whether the last {@link #check} or {@link #awaitCertain} has found the lock uncertain or lost.
+   */
+  volatile boolean hasFailedCheck;
+
   HeldLock(Cell cell, Holding holding) {
     this.core = cell.core;
     this.cell = cell;
@@ -74,8 +79,8 @@ public final class HeldLock implements AutoCloseable {
 
   /**
    * Returns how many requests were waiting at the last renewal, so that a holder can decide to
-   * release early. It is zero before the first renewal, and always in a session. For a lock on
-   * several resources, it is the longest queue.
+   * release early. It is zero before the first renewal, and in a session until the hold limit is
+   * near. For a lock on several resources, it is the longest queue.
    */
   public long queueLength() {
     return holding.queueLength;
@@ -122,7 +127,9 @@ public final class HeldLock implements AutoCloseable {
    * @throws LockLostException when the lock is lost or released
    */
   public void check() {
-    if (state() != LockState.HELD) {
+    boolean isHeld = state() == LockState.HELD;
+    hasFailedCheck = !isHeld;
+    if (!isHeld) {
       holding.checkNotLost();
       throw new LockUncertainException(resource(), remaining());
     }
@@ -138,6 +145,7 @@ public final class HeldLock implements AutoCloseable {
   public void awaitCertain() throws InterruptedException {
     Futures.checkInterrupt();
     holding.awaitCertain();
+    hasFailedCheck = holding.loss() != null;
     holding.checkNotLost();
   }
 

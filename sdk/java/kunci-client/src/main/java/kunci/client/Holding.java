@@ -159,6 +159,11 @@ final class Holding {
     return loss == Loss.RELEASED || loss == Loss.TRANSFERRED;
   }
 
+  /** Whether the lock has ended, and not by its holder's own release or transfer. */
+  boolean isTakenAway() {
+    return loss() != null && ending.get().isPresent() && !isPassedOn;
+  }
+
   /** The resource stays closed until {@code close} after the grant. */
   Request.Release release(long close) {
     return new Request.Release(resource, leaseId, close, session == null ? null : session.proof());

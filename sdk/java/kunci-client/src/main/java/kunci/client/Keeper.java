@@ -17,7 +17,7 @@ import java.util.function.Consumer;
 /**
  * Keeps a client's locks in one cell, on the loop: it sends the renewals that the {@link Renewer}
  * names, publishes what becomes of them, and releases. To the renewer a {@link Session} is one
- * lease, and its locks are unknown until they are final.
+ * lease, and its locks are unknown until they are near their hold limit.
  */
 final class Keeper {
   /** Timers stand still during a suspend, so the clock is read this often while a lock is held. */
@@ -86,9 +86,11 @@ final class Keeper {
     return add(new Holding(nextKey(), wanted, grant, session, cell.clock, facts));
   }
 
-  /** Gives a lock of a session its own, final time. */
-  void keepUntilLimit(Holding holding, Renewal.Renewed time) {
-    publish(new Renewer.Change(holding.key, schedule(holding.key, holding.timing, time)));
+  /** Gives a lock of a session its own time, and renews it at once. */
+  void keepSingly(Holding holding, Renewal.Renewed time) {
+    Facts facts = schedule(holding.key, holding.timing, time);
+    renewer.renewBy(holding.key, cell.clock.now());
+    publish(new Renewer.Change(holding.key, facts));
   }
 
   void release(Holding holding, long close, CompletableFuture<Void> done) {
@@ -313,8 +315,9 @@ final class Keeper {
   }
 
   private Request renewalOf(Kept lock) {
+    // A TTL in the renewal of a lease in a session would become that of the whole session.
     OptionalLong ttl =
-        lock.bounds == null
+        lock.bounds == null || lock.holding.session != null
             ? OptionalLong.empty()
             : OptionalLong.of(lock.bounds.ttlAt(cell.clock.now()));
     return new Request.Renew(lock.holding.resource, lock.holding.leaseId, ttl);

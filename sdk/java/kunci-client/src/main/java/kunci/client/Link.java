@@ -13,6 +13,9 @@ import java.util.stream.Stream;
 final class Link {
   private static final long RETRY_EVERY = 3 * Nanos.SECOND;
 
+  /** The same for a waiter, whom a new leader counts as connected for only 2 s. */
+  static final long RETRY_FOR_WAITER_EVERY = 500 * Nanos.MILLI;
+
   /** A request makes a broken connection again at once, but not more often than this. */
   private static final long RETRY_AT_ONCE_EVERY = 100 * Nanos.MILLI;
 
@@ -181,6 +184,17 @@ final class Link {
     }
   }
 
+  /** Shortens the pause after which a broken connection is made again. */
+  void retrySoon() {
+    if (conversation == null && opening == null) {
+      retry.ringBy(notBefore - RETRY_AT_ONCE_EVERY + RETRY_FOR_WAITER_EVERY);
+    }
+  }
+
+  boolean hasUnsentWaiter() {
+    return !waiters.isEmpty();
+  }
+
   void opened(Conversation next) {
     Conversation silent = conversation;
     opening = null;
@@ -249,7 +263,7 @@ final class Link {
       cell.links.followMembersSoon();
     }
     if (opening == null) {
-      retry.ringAfter(RETRY_EVERY);
+      retry.ringAfter(cell.links.hasUnsentWaiter() ? RETRY_FOR_WAITER_EVERY : RETRY_EVERY);
     }
   }
 

@@ -188,6 +188,15 @@ final class Links {
     }
   }
 
+  /** A try of a waiter has failed, and the next leader may be behind any broken connection. */
+  void retrySoon() {
+    links.forEach(Link::retrySoon);
+  }
+
+  boolean hasUnsentWaiter() {
+    return links.stream().anyMatch(Link::hasUnsentWaiter);
+  }
+
   /**
    * The best connection that wasn't tried: the leader's, then working ones in turn, broken ones
    * last.

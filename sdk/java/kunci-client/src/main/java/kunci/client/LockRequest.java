@@ -44,7 +44,7 @@ public final class LockRequest {
     return with(choices.withTtl(Objects.requireNonNull(ttl, "ttl")));
   }
 
-  /** Limits the wait: from 1 ms to the policy's longest wait. By default there is no limit. */
+  /** Limits the wait to 1 ms or more. By default there is no limit. */
   public LockRequest waitUpTo(Duration wait) {
     return with(choices.withWait(Objects.requireNonNull(wait, "wait")));
   }
@@ -106,7 +106,8 @@ public final class LockRequest {
   /**
    * Sets the request id, 1 to 128 bytes, so that another process with the same owner can repeat
    * this request and get the same grant. Generate it at random, use it for one acquire, and keep it
-   * as secret as a lease id. With it, a wait without limit ends at the policy's longest wait.
+   * as secret as a lease id. With it, a wait ends with {@link ErrorKind#CANCELLED} if the cluster
+   * has dropped the request while this client was cut off.
    *
    * <p>When such an acquire is given up or fails, the client cancels its wait but releases no
    * grant, because a repeated request may hold it already. Otherwise that lease expires.
@@ -134,9 +135,11 @@ public final class LockRequest {
   }
 
   /**
-   * Waits for the lock.
+   * Waits for the lock. A request that may be in the queue keeps its place through every outage,
+   * until its wait is over.
    *
-   * @throws KunciException when the wait is over, no server is available, or an option is invalid
+   * @throws KunciException when the wait is over, the request reaches no queue, or an option is
+   *     invalid
    * @throws InterruptedException when the thread is interrupted before or while it waits
    */
   public HeldLock acquire() throws InterruptedException {
@@ -225,13 +228,18 @@ public final class LockRequest {
    * @throws E the job's own error
    * @throws LockLostException when the lock was lost before the job ended
    * @throws KunciException when no server is available, which is never a skip; before the job when
-   *     {@code atLeast} is beyond the policy (35 days on a new cluster); and as {@link #failIfBusy}
-   *     says
+   *     the lock is shared or has permits, or {@code atLeast} is beyond the policy (35 days on a
+   *     new cluster); and as {@link #failIfBusy} says
    * @throws InterruptedException when somebody else interrupted the thread
    */
   public <E extends Exception> boolean runOnce(Duration atLeast, LockedTask<E> job)
       throws E, InterruptedException {
     Objects.requireNonNull(job, "job");
+    if (!choices.claim().equals(Claim.EXCLUSIVE)) {
+      throw Errors.invalid(
+          "a job that runs once needs an exclusive lock, or several processes would run it: leave"
+              + " out shared and permits");
+    }
     Futures.checkInterrupt();
     Futures.await(startCheck("atLeast", atLeast), none -> {});
     Optional<HeldLock> taken = acquireOrSkip();

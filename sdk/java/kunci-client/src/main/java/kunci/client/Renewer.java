@@ -91,8 +91,12 @@ final class Renewer {
   /** Ends the pauses after failed renewals. */
   void hurry(long now) {
     for (Lease failed : renewals.stream().filter(Lease::hasFailed).toList()) {
-      change(failed.key, lease -> lease.renewAt = Math.min(lease.renewAt, now));
+      renewBy(failed.key, now);
     }
+  }
+
+  void renewBy(long key, long time) {
+    change(key, lease -> lease.renewAt = Math.min(lease.renewAt, time));
   }
 
   /** Counts every lease as lost, because none is renewed any more. */

@@ -22,8 +22,8 @@ final class Round {
   private static final int REDIRECTS_MAX = 3;
 
   /**
-   * How often a release, transfer or cancel is repeated after a node has named another cell. That
-   * node's table may be old, and the request can't go elsewhere.
+   * How often a transfer or cancel is repeated after a node has named another cell. That node's
+   * table may be old, and the request can't go elsewhere. A release is repeated for all its time.
    */
   private static final int DISOWNED_MAX = 3;
 
@@ -262,7 +262,7 @@ final class Round {
     private void namedOtherCell(Answer.Refused refusal) {
       // A node that is cut off from its leader redirects too.
       cell.links.view.leadsNoMore(link.node());
-      if (request.givesUp() && disowned++ < DISOWNED_MAX) {
+      if (request instanceof Request.Release || (request.givesUp() && disowned++ < DISOWNED_MAX)) {
         refused(Outcome.Passing.from(refusal));
       } else {
         decided(refusal);

@@ -53,10 +53,10 @@ final class Session {
       return member.endAgeMs - answer.ageMs() < answer.ttlMs();
     }
 
-    /** The time of a lease until its hold limit. */
-    Renewal.Renewed lastTimeOf(Member member) {
+    /** The time of a lease until the hold limit that its grant has named. */
+    Renewal.Renewed timeOf(Member member) {
       long left = Math.max(0, member.endAgeMs - answer.ageMs());
-      return new Renewal.Renewed(sentAt - Clock.RESOLUTION, Nanos.ofMillis(left), true, 0);
+      return new Renewal.Renewed(sentAt - Clock.RESOLUTION, Nanos.ofMillis(left), false, 0);
     }
   }
 
@@ -68,8 +68,8 @@ final class Session {
     /** The session's count of lost leases when this one was last known to be current. */
     long lostCount;
 
-    /** Whether the lock has a deadline of its own, at its hold limit. */
-    boolean isFinal;
+    /** Whether the lock has a deadline and renewals of its own, as it is near its hold limit. */
+    boolean isSingle;
 
     Member(Holding holding, Answer.InSession terms) {
       this.holding = holding;
@@ -130,7 +130,7 @@ final class Session {
     Member member = new Member(lock.holding, grant.inSession().orElseThrow());
     members.put(lock.holding, member);
     if (newest.passesLimitOf(member)) {
-      makeFinal(member, newest);
+      renewSingly(member, newest);
     }
     return lock;
   }
@@ -181,9 +181,9 @@ final class Session {
       newest = keep;
     }
     members.values().stream()
-        .filter(member -> !member.isFinal && keep.passesLimitOf(member))
+        .filter(member -> !member.isSingle && keep.passesLimitOf(member))
         .toList()
-        .forEach(member -> makeFinal(member, keep));
+        .forEach(member -> renewSingly(member, keep));
   }
 
   /** Takes the renewer's facts. */
@@ -195,7 +195,7 @@ final class Session {
     facts = next;
     boolean cameTooLate = false;
     for (Member member : members.values()) {
-      if (!member.isFinal) {
+      if (!member.isSingle) {
         cameTooLate |= member.holding.publish(next) == Loss.DEADLINE;
       }
     }
@@ -259,9 +259,10 @@ final class Session {
         .forEach(acquire -> acquire.beginFailed(error.with(Certainty.NOT_APPLIED)));
   }
 
-  private void makeFinal(Member member, Extension keep) {
-    member.isFinal = true;
-    cell.keeper.keepUntilLimit(member.holding, keep.lastTimeOf(member));
+  /** The limit may have been raised since the grant, which only the answer to a renewal shows. */
+  private void renewSingly(Member member, Extension keep) {
+    member.isSingle = true;
+    cell.keeper.keepSingly(member.holding, keep.timeOf(member));
   }
 
   private void stop() {

@@ -35,14 +35,14 @@ class RoutingTest {
   }
 
   @Test
-  void aReleaseThatIsAlwaysRedirectedIsRefused() throws Exception {
+  void aReleaseThatIsAlwaysRedirectedIsUnavailable() throws Exception {
     String redirect =
         "E R r code=other_cluster applied=no reason=wrong_cell"
             + " cell=eu cluster=two slots=0-1023 members=127.0.0.1:1";
     try (FakeNode node = FakeNode.answering("R", redirect);
         Client client = Client.connect(node.endpoint())) {
       HeldLock lock = client.lock("r").acquire();
-      assertEquals(ErrorKind.REFUSED, assertThrows(KunciException.class, lock::release).kind());
+      assertEquals(ErrorKind.UNAVAILABLE, assertThrows(KunciException.class, lock::release).kind());
     }
   }
 }
