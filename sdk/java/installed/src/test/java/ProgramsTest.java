@@ -10,7 +10,6 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
-import java.net.UnknownHostException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -139,8 +138,8 @@ class ProgramsTest {
   }
 
   @Test
-  void withTheReadmesSettingAClientFindsAnOldNameAtANewAddress() throws Exception {
-    // Without the README's setting, this JVM would never look a name up again.
+  void aClientFindsAnOldNameAtANewAddressInTheJvmsHostsFile() throws Exception {
+    // This JVM's cache never forgets, so waiting for it doesn't pass the test.
     Path security = directory.resolve("security");
     Files.writeString(
         security, "networkaddress.cache.ttl=-1\nnetworkaddress.cache.negative.ttl=-1\n");
@@ -220,26 +219,15 @@ class ProgramsTest {
   /** The node's name is first unknown, then leads nowhere, and then leads to the node. */
   static final class MovedNode {
     public static void main(String[] arguments) throws Exception {
-      NameCache.shorten();
       Path hosts = Path.of(System.getProperty("jdk.net.hosts.file"));
       String endpoint = System.getenv("KUNCI_ENDPOINTS").replace("127.0.0.1", "node");
       Files.writeString(hosts, "");
       try (Client client = Client.builder().build(endpoint)) {
         assertThrows(KunciException.class, () -> client.lock("r").tryAcquire());
         Files.writeString(hosts, "127.0.0.2 node\n");
-        while (!isKnown("node")) {
-          Thread.sleep(50);
-        }
+        assertThrows(KunciException.class, () -> client.lock("r").tryAcquire());
         Files.writeString(hosts, "127.0.0.1 node\n");
         client.election("r", Duration.ofSeconds(30)).campaign().release();
-      }
-    }
-
-    private static boolean isKnown(String name) {
-      try {
-        return InetAddress.getByName(name) != null;
-      } catch (UnknownHostException e) {
-        return false;
       }
     }
   }

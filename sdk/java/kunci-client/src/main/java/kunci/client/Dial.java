@@ -44,14 +44,14 @@ final class Dial {
 
   /** Looks a name up, which blocks, and returns its addresses with IPv6 and IPv4 in turn. */
   static List<InetSocketAddress> lookUp(Endpoint endpoint) throws IOException {
-    InetAddress[] found = InetAddress.getAllByName(endpoint.host());
+    List<InetAddress> found = NameLookup.addressesOf(endpoint.host());
     Deque<InetAddress> preferred = new ArrayDeque<>();
     Deque<InetAddress> others = new ArrayDeque<>();
     for (InetAddress address : found) {
-      (address.getClass() == found[0].getClass() ? preferred : others).add(address);
+      (address.getClass() == found.get(0).getClass() ? preferred : others).add(address);
     }
     List<InetSocketAddress> ordered = new ArrayList<>();
-    for (int i = 0; i < found.length; i++) {
+    for (int i = 0; i < found.size(); i++) {
       boolean isPreferred = others.isEmpty() || (i % 2 == 0 && !preferred.isEmpty());
       ordered.add(
           new InetSocketAddress((isPreferred ? preferred : others).remove(), endpoint.port()));

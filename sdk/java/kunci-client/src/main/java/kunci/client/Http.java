@@ -39,7 +39,8 @@ final class Http {
       if (cluster != null) {
         request.header("Kunci-Cluster", cluster);
       }
-      request.uri(URI.create((tls == null ? "http://" : "https://") + node + target));
+      var spelt = new Endpoint(NameLookup.spellingOf(node.host()), node.port());
+      request.uri(URI.create((tls == null ? "http://" : "https://") + spelt + target));
       return client().send(request.build(), head -> body);
     } catch (IllegalArgumentException e) {
       throw new IOException(
