@@ -130,11 +130,25 @@ sealed interface Answer {
       };
     }
 
-    /** Names the cause, since a node answers a caller with a bad token like one without any. */
-    Refused ofAccessToken() {
-      String detail =
-          "the node refused this client's access token, which is wrong, revoked or expired: "
-              + "`kunci access token new` makes a new one";
+    /**
+     * Names the cause, since a node answers a caller with a bad token like one without any. The
+     * token may be null.
+     */
+    Refused ofAccessToken(Secret shown) {
+      if (shown != null) {
+        return withDetail(
+            "the node refused this client's access token, which is wrong, revoked or expired: "
+                + "`kunci access token new` makes a new one");
+      }
+      return System.getenv("KUNCI_ACCESS_TOKEN_WITHHELD") == null
+          ? this
+          : withDetail(
+              words()
+                  + "; the `kunci exec` or `kunci elect` around this program keeps its access token"
+                  + " to itself: give it --pass-access-token");
+    }
+
+    private Refused withDetail(String detail) {
       return new Refused(code, certainty, Map.of("detail", detail), numbers, redirect);
     }
 

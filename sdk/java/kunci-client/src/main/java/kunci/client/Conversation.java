@@ -196,7 +196,7 @@ final class Conversation implements Connection.Listener {
             this::tokenRead,
             error -> broke(Errors.words(error)));
       }
-      unauthenticated.put(tag, shown == null ? answer : ((Answer.Refused) answer).ofAccessToken());
+      unauthenticated.put(tag, ((Answer.Refused) answer).ofAccessToken(shown));
     } else {
       deliver(tag, answer);
     }

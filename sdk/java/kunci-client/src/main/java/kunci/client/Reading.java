@@ -153,8 +153,7 @@ final class Reading {
     if (refusal.isUnauthenticated() && core.accessToken.hasReplaced(shown)) {
       return ask(node, target, parser);
     }
-    throw Errors.of(
-        refusal.isUnauthenticated() && shown != null ? refusal.ofAccessToken() : refusal);
+    throw Errors.of(refusal.isUnauthenticated() ? refusal.ofAccessToken(shown) : refusal);
   }
 
   /** A node can't serve now, for example during an election. */
