@@ -14,6 +14,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
 import java.util.stream.Stream;
 import kunci.client.Client;
+import kunci.client.HeldLock;
 import kunci.client.Hooks;
 import kunci.client.KunciException;
 import kunci.client.ThreadLocks;
@@ -71,6 +72,18 @@ class StarterTest extends WithProcesses {
       return resource + " " + client.status(resource).holder().orElseThrow().remaining();
     }
 
+    @SchedulerLock(name = "long")
+    public void workForTwoHours(TestServer kunci) throws InterruptedException {
+      HeldLock lock = KunciLockProvider.currentLock();
+      for (int i = 0; i < 5; i++) {
+        kunci.advance(Duration.ofMinutes(24));
+        while (lock.remaining().toMinutes() < 50) {
+          lock.awaitCertain();
+          Thread.sleep(10);
+        }
+      }
+    }
+
     @SchedulerLock(name = "hourly", lockAtMostFor = "1h")
     public String describeHourly(Client client) {
       return describeLock(client);
@@ -123,6 +136,16 @@ class StarterTest extends WithProcesses {
       Job job = context.getBean(Job.class);
       assertEquals("shedlock/job PT15S", job.describeLock(kunci.client()));
       assertEquals("shedlock/hourly PT1H", job.describeHourly(kunci.client()));
+    }
+  }
+
+  @Test
+  void aTaskWithoutLockAtMostForKeepsItsLockForAsLongAsItRuns() throws Exception {
+    var application = new SpringApplication(Plain.class);
+    application.addInitializers(
+        context -> context.getBeanFactory().registerSingleton("client", kunci.client()));
+    try (var context = application.run("--kunci.shedlock.ttl-max=1h")) {
+      context.getBean(Job.class).workForTwoHours(kunci);
     }
   }
 

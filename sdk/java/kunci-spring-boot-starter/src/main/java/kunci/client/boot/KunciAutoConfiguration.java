@@ -36,9 +36,10 @@ import org.springframework.context.annotation.Role;
  * <p><b>A {@link KunciLockProvider}</b>, with {@code kunci.shedlock.prefix} ({@code shedlock/}) and
  * {@code kunci.shedlock.ttl-max} (1h, but 15s for a task without a lockAtMostFor in any annotation
  * or property). Unless the application has its own {@code @EnableSchedulerLock}, the starter turns
- * {@code @SchedulerLock} on, with {@code kunci.shedlock.default-lock-at-most-for} (1h). A task that
- * returns a future keeps its lock until the future completes. A scheduled reactive method or a
- * Kotlin coroutine stops the start of the application.
+ * {@code @SchedulerLock} on, with {@code kunci.shedlock.default-lock-at-most-for} (366d, so a task
+ * keeps its lock for as long as it runs). A task that returns a future keeps its lock until the
+ * future completes. A scheduled reactive method or a Kotlin coroutine stops the start of the
+ * application.
  *
  * <p><b>{@code kunciHealthIndicator}</b>, if Actuator is present and {@code
  * management.health.kunci.enabled} isn't false. It reads the status of {@code

@@ -36,12 +36,13 @@ record KunciProperties(
   record Shedlock(
       @DefaultValue("shedlock/") String prefix,
       Duration ttlMax,
-      @DefaultValue("1h") String defaultLockAtMostFor) {
+      @DefaultValue("366d") String defaultLockAtMostFor) {
     /**
-     * The lockAtMostFor of a task for which the application names none. A provider sees only the
-     * time, so the nanosecond tells it from an hour that the application has asked for.
+     * The lockAtMostFor of a task for which the application names none: 366 days, which no policy's
+     * maximum hold time exceeds. A provider sees only the time, so the nanosecond tells it from a
+     * time that the application has asked for.
      */
-    static final String UNNAMED_LIMIT = "PT1H0.000000001S";
+    static final String UNNAMED_LIMIT = "PT8784H0.000000001S";
 
     Duration ttlMaxOf(LockConfiguration task) {
       if (ttlMax != null) {
