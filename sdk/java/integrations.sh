@@ -21,7 +21,7 @@ conformance/spring/build.sh "$out"
 PATH=$PATH$(printf ':%s' /usr/lib/postgresql/*/bin)
 rm -rf "$out/integrations"
 mvn -f integrations test
-mvn -f integrations test -Dboot.version=3.5.16 -Dtest=StarterTest,AsynchronousTasksTest,RunOnceTest
+mvn -f integrations test -Dboot.version=3.5.16 -Dtest=StarterTest,AsynchronousTasksTest,RunOnceTest,TransactionalTasksTest,TransactionsTest
 rm -rf "$scratch"
 
 "$root/sdk/windows.sh" java

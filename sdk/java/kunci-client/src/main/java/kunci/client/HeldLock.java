@@ -16,6 +16,10 @@ import java.util.function.Consumer;
  * off for longer than the lease lasts. Call {@link #check} before each step, and send {@link
  * #token} with each write, so that the protected resource can refuse an earlier holder.
  *
+ * <p>In a transaction of Spring, every way to release returns at once, and takes effect when that
+ * transaction has ended. If the lock is lost before, the commit fails with {@link
+ * LockLostException}.
+ *
  * <p>Only on Linux and macOS does the client's clock count the time during a suspend.
  *
  * <p>A lock that becomes garbage without a release is still renewed, because its work may go on.
@@ -34,6 +38,9 @@ public final class HeldLock implements AutoCloseable {
   /** The work for which the next release waits, or null. */
   private final AtomicReference<WorkEnd> unfinished = new AtomicReference<>();
 
+  /** Null in a program without Spring's transactions. */
+  private final TransactionEnd transactions;
+
   /** The thread that began a transfer, or null. */
   volatile Thread transferredBy;
 
@@ -46,6 +53,7 @@ public final class HeldLock implements AutoCloseable {
     this.core = cell.core;
     this.cell = cell;
     this.holding = holding;
+    transactions = TransactionEnd.of(this);
   }
 
   /**
@@ -360,6 +368,11 @@ public final class HeldLock implements AutoCloseable {
     holdUntilDone(CompletableFuture.failedFuture(thrown));
   }
 
+  boolean mayHaveWork() {
+    WorkEnd work = unfinished.get();
+    return work != null && !work.hasEnded();
+  }
+
   /** Tells work that may still run to stop, and sends no release. */
   private void letExpire() {
     if (isGivenBack.compareAndSet(false, true)) {
@@ -399,8 +412,16 @@ public final class HeldLock implements AutoCloseable {
     return giveBack(close, close);
   }
 
-  /** Starts the release now, or at the end of unfinished work. */
+  /** Starts the release now, or at the end of this thread's transaction and of unfinished work. */
   private CompletableFuture<Void> giveBack(long closeIfHeld, long closeIfLost) {
+    return transactions != null
+            && !isGivenBack.get()
+            && transactions.defers(closeIfHeld, closeIfLost)
+        ? deferredRelease(holding.loss())
+        : giveBackAfterWork(closeIfHeld, closeIfLost);
+  }
+
+  CompletableFuture<Void> giveBackAfterWork(long closeIfHeld, long closeIfLost) {
     WorkEnd work = unfinished.getAndSet(null);
     if (work == null || isGivenBack.get()) {
       return giveBackNow(closeIfHeld, closeIfLost);
@@ -414,6 +435,11 @@ public final class HeldLock implements AutoCloseable {
             letExpire();
           }
         });
+    return deferredRelease(loss);
+  }
+
+  /** What the caller hears of a release that takes effect later. The loss may be null. */
+  private CompletableFuture<Void> deferredRelease(Loss loss) {
     // The work itself may have just released or transferred the lock.
     return loss == null || loss == Loss.RELEASED || holding.isPassedOn
         ? CompletableFuture.completedFuture(null)

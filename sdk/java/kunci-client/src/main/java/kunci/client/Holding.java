@@ -29,6 +29,7 @@ final class Holding {
   final long key;
   final String resource;
   final List<String> resources;
+  final Claim claim;
   final String owner;
   final long token;
   final long epoch;
@@ -78,6 +79,7 @@ final class Holding {
     this.key = key;
     this.resource = wanted.resource();
     this.resources = wanted.resources();
+    this.claim = wanted.claim();
     this.owner = wanted.owner();
     this.timing = wanted.timing();
     this.lockDelay = wanted.lockDelay();

@@ -17,7 +17,9 @@ import java.util.function.Supplier;
  * <p>After an error, an interrupt or a cancellation, the client cancels the request on the server,
  * and releases the lock if it was already granted, unless the caller chose the {@link #requestId}.
  *
- * <p>Locks aren't reentrant: a second request for the same resource waits like any other.
+ * <p>Locks aren't reentrant: a second request for the same resource waits like any other. But a
+ * lock that was released in a transaction of Spring is kept until that ends, and the transaction's
+ * thread gets it again at once, with its first options.
  */
 public final class LockRequest {
   private final Core core;
@@ -306,7 +308,21 @@ public final class LockRequest {
     return start(choices::checkWait);
   }
 
+  boolean isKeptForTransaction() {
+    return TransactionEnd.isKept(core, resources);
+  }
+
   private CompletableFuture<HeldLock> start(Supplier<Wait> wait) {
+    try {
+      return TransactionEnd.takeAgain(core, resources, choices.claim(), wait)
+          .map(CompletableFuture::completedFuture)
+          .orElseGet(() -> askServer(wait));
+    } catch (KunciException e) {
+      return CompletableFuture.failedFuture(e);
+    }
+  }
+
+  private CompletableFuture<HeldLock> askServer(Supplier<Wait> wait) {
     return core.hooks.around(
         resources,
         HeldLock::discard,

@@ -15,14 +15,14 @@ import java.util.concurrent.locks.ReentrantLock;
  * A kunci lock that belongs to a thread and is reentrant, like {@link ReentrantLock}. {@link
  * ThreadLocks} makes it.
  *
- * <p>Unlike a local lock it can fail. Each way to lock throws {@link KunciException} when no server
- * is available. When the lease was lost, locking again and the last {@link #unlock} throw {@link
- * LockLostException}.
+ * <p>Unlike a local lock it can fail. Each way to lock throws {@link KunciException} when its
+ * request reaches no queue. When the lease was lost, locking again and the last {@link #unlock}
+ * throw {@link LockLostException}.
  */
 public final class ThreadLock implements Lock {
   /**
    * The server counts waits up to this, so that a round trip doesn't use them up. The client counts
-   * longer ones, which may exceed the policy's longest wait.
+   * longer ones, which a cluster at feature level 8 may refuse.
    */
   private static final Duration SERVER_WAIT_MAX = Duration.ofSeconds(1);
 
@@ -85,7 +85,8 @@ public final class ThreadLock implements Lock {
   }
 
   /**
-   * Gives up one hold, and releases the lease with the last.
+   * Gives up one hold, and releases the lease with the last. In a transaction of Spring, the lease
+   * is kept until that ends.
    *
    * @throws IllegalMonitorStateException when this thread doesn't hold the lock
    * @throws LockLostException when the lease was lost before; the hold is given up all the same
@@ -101,7 +102,7 @@ public final class ThreadLock implements Lock {
       }
     } finally {
       turn.local.unlock();
-      turns.leave(resource);
+      turns.leave(turn);
     }
   }
 
@@ -142,7 +143,7 @@ public final class ThreadLock implements Lock {
   }
 
   private <E extends Exception> boolean take(LocalStep<E> first, RemoteStep<E> second) throws E {
-    Turns.Turn turn = turns.enter(resource);
+    Turns.Turn turn = turns.enter(resource, request.isKeptForTransaction());
     boolean hasTurn = false;
     boolean isHeld = false;
     try {
@@ -162,7 +163,7 @@ public final class ThreadLock implements Lock {
         if (hasTurn) {
           turn.local.unlock();
         }
-        turns.leave(resource);
+        turns.leave(turn);
       }
     }
   }

@@ -9,7 +9,10 @@ import java.util.concurrent.locks.ReentrantLock;
  * waits at the server.
  */
 final class Turns {
-  private final Map<String, Turn> inUse = new ConcurrentHashMap<>();
+  private final Map<Key, Turn> inUse = new ConcurrentHashMap<>();
+
+  /** The thread is null for the turn that all threads share. */
+  private record Key(String resource, Thread thread) {}
 
   static final class Turn {
     final ReentrantLock local = new ReentrantLock(/* fair= */ true);
@@ -19,24 +22,36 @@ final class Turns {
 
     /** The holds and waits. It changes only inside the map's atomic operations. */
     private int uses;
+
+    private final Key key;
+
+    private Turn(Key key) {
+      this.key = key;
+    }
   }
 
-  Turn enter(String resource) {
+  /**
+   * A thread whose transaction keeps the lease gets a turn of its own, because the thread that has
+   * the shared one may be waiting for that transaction.
+   */
+  Turn enter(String resource, boolean hasLease) {
+    var own = new Key(resource, Thread.currentThread());
     return inUse.compute(
-        resource,
+        hasLease || inUse.containsKey(own) ? own : new Key(resource, null),
         (key, known) -> {
-          Turn turn = known == null ? new Turn() : known;
+          Turn turn = known == null ? new Turn(key) : known;
           turn.uses++;
           return turn;
         });
   }
 
-  void leave(String resource) {
-    inUse.computeIfPresent(resource, (key, turn) -> --turn.uses == 0 ? null : turn);
+  void leave(Turn left) {
+    inUse.computeIfPresent(left.key, (key, turn) -> --turn.uses == 0 ? null : turn);
   }
 
   Turn ofCurrentThread(String resource) {
-    Turn turn = inUse.get(resource);
+    Turn own = inUse.get(new Key(resource, Thread.currentThread()));
+    Turn turn = own != null ? own : inUse.get(new Key(resource, null));
     if (turn == null || !turn.local.isHeldByCurrentThread()) {
       throw new IllegalMonitorStateException("this thread doesn't hold the lock on " + resource);
     }

@@ -87,6 +87,16 @@ final class WorkEnd {
     follow(null);
   }
 
+  /** Whether the futures have completed, in a way that proves the end of the work. */
+  boolean hasEnded() {
+    guard.lock();
+    try {
+      return next(null) == null && isProven;
+    } finally {
+      guard.unlock();
+    }
+  }
+
   private static boolean isFuture(Object value) {
     return value instanceof Future || value instanceof CompletionStage;
   }

@@ -32,10 +32,12 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * <p>Each lock has a lease of its own, also when the client uses sessions, because both times must
  * hold after the process has ended.
  *
- * <p>No lock outlasts the policy's maximum hold time (24 h by default). ShedLock can't stop a task,
- * so a task that is cut off from the cluster for longer than the TTL goes on without its lock; the
- * client logs that, and {@link #currentLock} is lost before another process can start the task. An
- * extension doesn't change the TTL.
+ * <p>If ShedLock unlocks inside a transaction of Spring, the lock is kept until that has ended. So
+ * the order of {@code @SchedulerLock} and {@code @Transactional} doesn't matter.
+ *
+ * <p>ShedLock can't stop a task, so a task that is cut off from the cluster for longer than the TTL
+ * goes on without its lock; the client logs that, and {@link #currentLock} is lost before another
+ * process can start the task. An extension doesn't change the TTL.
  */
 public final class KunciLockProvider implements ExtensibleLockProvider {
   /** The shortest TTL that any policy allows. */

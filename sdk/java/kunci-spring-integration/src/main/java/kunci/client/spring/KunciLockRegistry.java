@@ -15,7 +15,8 @@ import org.springframework.integration.util.CheckedCallable;
  *
  * <p>Locks are renewed for as long as they are held. The registry remembers a key only while a
  * thread holds it or waits for it, so nothing has to be expired. If the body of {@code
- * executeLocked} returns an unfinished future, the lease is kept until that completes.
+ * executeLocked} returns an unfinished future, the lease is kept until that completes. A lock that
+ * is unlocked inside a transaction is kept until that has ended.
  */
 public final class KunciLockRegistry implements LockRegistry<KunciLock> {
   private final String prefix;

@@ -1,0 +1,184 @@
+package example;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NESTED;
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NOT_SUPPORTED;
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRED;
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRES_NEW;
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_SUPPORTS;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import kunci.client.Client;
+import kunci.client.ErrorKind;
+import kunci.client.HeldLock;
+import kunci.client.KunciException;
+import kunci.client.LockLostException;
+import kunci.client.LockRequest;
+import kunci.client.junit.KunciExtension;
+import kunci.client.junit.TestServer;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DataSourceTransactionManager;
+import org.springframework.jdbc.datasource.embedded.EmbeddedDatabase;
+import org.springframework.jdbc.datasource.embedded.EmbeddedDatabaseBuilder;
+import org.springframework.jdbc.datasource.embedded.EmbeddedDatabaseType;
+import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.TransactionStatus;
+import org.springframework.transaction.support.DefaultTransactionDefinition;
+
+/** Tests the client's own locks in Spring's transactions. */
+@ExtendWith(KunciExtension.class)
+class TransactionsTest {
+  private static final Duration HOUR = Duration.ofHours(1);
+
+  private final EmbeddedDatabase database =
+      new EmbeddedDatabaseBuilder()
+          .setType(EmbeddedDatabaseType.H2)
+          .generateUniqueName(true)
+          .build();
+  private final PlatformTransactionManager manager = new DataSourceTransactionManager(database);
+  private final TestServer kunci;
+  private final Client client;
+  private final LockRequest request;
+
+  TransactionsTest(TestServer kunci) {
+    this.kunci = kunci;
+    client = kunci.client();
+    request = client.lock("r").ttl(HOUR);
+  }
+
+  @AfterEach
+  void stopDatabase() {
+    database.shutdown();
+  }
+
+  @Test
+  void everyWayToReleaseWaitsForTheCommit() throws Exception {
+    TransactionStatus transaction = begin(PROPAGATION_REQUIRED);
+    client.lock("run").run(lock -> {});
+    client.lock("close").acquire().close();
+    client.lock("release").acquire().release();
+    client.lock("async").acquire().releaseAsync().join();
+    assertEquals(4, client.list("").locks().size());
+    manager.commit(transaction);
+    assertEquals(List.of(), client.list("").locks());
+  }
+
+  @Test
+  void aLockWaitsOnlyForTheTransactionInWhichItIsReleased() throws Exception {
+    TransactionStatus outer = begin(PROPAGATION_REQUIRED);
+    TransactionStatus inner = begin(PROPAGATION_REQUIRES_NEW);
+    request.run(lock -> {});
+    assertTrue(isHeld());
+    manager.commit(inner);
+    assertFalse(isHeld());
+    manager.commit(outer);
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      ints = {
+        PROPAGATION_REQUIRED,
+        PROPAGATION_REQUIRES_NEW,
+        PROPAGATION_NESTED,
+        PROPAGATION_NOT_SUPPORTED
+      })
+  void aLockThatIsTakenAgainFurtherInsideWaitsForTheOuterTransaction(int propagation)
+      throws Exception {
+    TransactionStatus outer = begin(PROPAGATION_REQUIRED);
+    long token = request.call(HeldLock::token);
+    TransactionStatus inner = begin(propagation);
+    assertEquals(token, (long) request.call(HeldLock::token));
+    manager.rollback(inner);
+    assertTrue(isHeld());
+    manager.rollback(outer);
+    assertFalse(isHeld());
+  }
+
+  @Test
+  void aLockThatIsTakenAgainOutlastsTheCommit() throws Exception {
+    TransactionStatus transaction = begin(PROPAGATION_REQUIRED);
+    request.run(lock -> {});
+    try (HeldLock again = request.acquire()) {
+      assertTrue(request.tryAcquire().isEmpty());
+      manager.commit(transaction);
+      again.check();
+      assertTrue(isHeld());
+    }
+    assertFalse(isHeld());
+  }
+
+  @Test
+  void aScopeWithoutATransactionDelaysNoRelease() throws Exception {
+    TransactionStatus none = begin(PROPAGATION_SUPPORTS);
+    request.run(lock -> {});
+    assertFalse(isHeld());
+    manager.commit(none);
+  }
+
+  @Test
+  void aRequestThatWouldWaitForItsOwnTransactionIsRefused() throws Exception {
+    TransactionStatus transaction = begin(PROPAGATION_REQUIRED);
+    request.shared().run(lock -> {});
+    for (LockRequest other : List.of(request, client.locks(List.of("q", "r")))) {
+      assertEquals(ErrorKind.INVALID, assertThrows(KunciException.class, other::acquire).kind());
+      assertTrue(other.tryAcquire().isEmpty());
+    }
+    manager.commit(transaction);
+  }
+
+  @Test
+  void aReturnedFutureKeepsItsLockFromTheSameTransactionAndBeyondIt() throws Exception {
+    TransactionStatus transaction = begin(PROPAGATION_REQUIRED);
+    var work = new CompletableFuture<Void>();
+    assertSame(work, request.call(lock -> work));
+    assertTrue(request.tryAcquire().isEmpty());
+    manager.commit(transaction);
+    assertTrue(isHeld());
+    work.complete(null);
+    assertFalse(isHeld());
+  }
+
+  @Test
+  void aLossBeforeTheCommitRollsTheTransactionBack() throws Exception {
+    var sql = new JdbcTemplate(database);
+    sql.execute("CREATE TABLE payments (invoice int)");
+    TransactionStatus transaction = begin(PROPAGATION_REQUIRED);
+    HeldLock lock = request.acquire();
+    sql.update("INSERT INTO payments VALUES (42)");
+    lock.close();
+    kunci.lose(lock);
+    assertThrows(LockLostException.class, () -> manager.commit(transaction));
+    assertEquals(List.of(), sql.queryForList("SELECT * FROM payments"));
+  }
+
+  @Test
+  void aJobIsDoneOnlyIfItsTransactionCommits() throws Exception {
+    TransactionStatus first = begin(PROPAGATION_REQUIRED);
+    assertTrue(request.runOnce(HOUR, lock -> {}));
+    assertFalse(request.runOnce(HOUR, lock -> {}));
+    manager.rollback(first);
+    TransactionStatus second = begin(PROPAGATION_REQUIRED);
+    assertTrue(request.runOnce(HOUR, lock -> {}));
+    manager.commit(second);
+    assertFalse(request.runOnce(HOUR, lock -> {}));
+  }
+
+  private TransactionStatus begin(int propagation) {
+    return manager.getTransaction(new DefaultTransactionDefinition(propagation));
+  }
+
+  private boolean isHeld() {
+    return client.status("r").isHeld();
+  }
+}
