@@ -10,27 +10,20 @@ from functools import partial
 from importlib import import_module
 from typing import Any
 
-import django
 import psycopg
 import psycopg2
-from django.conf import settings
 from django.db import connection, connections
 from django.db.transaction import atomic
 from sqlalchemy import NullPool, create_engine, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 
+import django_project
 from kunci_client import Client, HeldLock, LockLost, fence, fence_async
 
 WRITE = "UPDATE accounts SET balance = balance - 100"
 
-settings.configure(
-    DATABASES={
-        "default": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"},
-        "mysql": {"ENGINE": "django.db.backends.mysql", "NAME": "shop", "USER": "root"},
-    }
-)
-django.setup()
+django_project.set_up()
 
 
 def with_psycopg(connect: Any, lock: HeldLock, autocommit: bool) -> None:

@@ -84,7 +84,7 @@ def test_connect_succeeds_if_the_token_is_removed_right_after_the_welcome() -> N
 
 @pytest.mark.parametrize("call", ["status", "list"])
 def test_a_token_that_exec_withholds_is_named(monkeypatch: pytest.MonkeyPatch, call: str) -> None:
-    monkeypatch.setenv("KUNCI_ACCESS_TOKEN_WITHHELD", "1")
+    monkeypatch.setenv("KUNCI_ACCESS_WITHHELD", "1")
     with (
         TestServer(access=True) as kunci,
         pytest.raises(Refused, match="--pass-access-token"),

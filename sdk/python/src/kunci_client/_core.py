@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 from ._engine import reactor
 from ._engine.acquire import acquire, adopt, campaign
 from ._engine.engine import Engine
-from ._engine.job import AcquireJob, CloseJob, Job, RequestJob
+from ._engine.job import AcquireJob, Claim, CloseJob, Job, RequestJob
 from ._engine.lease import Lease
 from ._engine.once import acquire_once
 from ._engine.reporter import Reporter, hooks_courier
@@ -94,7 +94,7 @@ class Core:
         reporter = Reporter(hooks, wanted.resource, engine) if hooks else None
         may_wait = wanted.wait is not Wait.TRY and wanted.mode == "exclusive"
         request = after_finished_work({wanted.resource, *wanted.also}, request, may_wait=may_wait)
-        return AcquireJob(engine, request, reporter)
+        return AcquireJob(engine, request, reporter, Claim(self._settings.addresses, wanted))
 
     def _open_engine(self) -> Engine:
         """Returns the engine. The first use in each process, or after a failure, makes one."""

@@ -24,7 +24,7 @@ def endpoints() -> str:
 
 def is_token_withheld() -> bool:
     """Says whether the command line around this program keeps its access token to itself."""
-    return bool(os.environ.get("KUNCI_ACCESS_TOKEN_WITHHELD"))
+    return bool(os.environ.get("KUNCI_ACCESS_WITHHELD"))
 
 
 def variables_for(options: Mapping[str, object]) -> dict[str, str]:

@@ -14,6 +14,7 @@ from ._async.held import AsyncHeldLock
 from ._async.held import take as take_async
 from ._blocks import finished, finished_async, refuse_generator
 from ._clock import MS
+from ._django import open_transactions
 from ._engine.job import AcquireJob
 from ._engine.lease import GIVEN_BACK
 from ._engine.refusals import unless_skipped
@@ -171,7 +172,7 @@ class Once:
 
     def _finish(self, lock: HeldLock | AsyncHeldLock) -> Loss | None:
         """Has the release mark the job as done, or returns the loss that may have cut it short."""
-        if lock._work is None:
+        if lock._work is None and not open_transactions():
             lock._end(GIVEN_BACK)
         if (loss := lock._lease.loss()) is None:
             lock._block_closes_for = self._close_ms / 1_000

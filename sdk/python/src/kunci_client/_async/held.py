@@ -10,10 +10,11 @@ from typing import Self
 
 from .._bases import _BaseLock
 from .._callables import check_callback
+from .._django import is_inside_transaction
 from .._engine.job import AcquireJob, TransferJob
 from .._engine.lease import PASSED_ON
 from .._engine.reactor import call_on
-from .._errors import Certainty, KunciError
+from .._errors import Certainty, Invalid, KunciError
 from .._futures import outcomes_of
 from .._held import BaseFlag
 from .._notices import LoopNotice, TaskNotice, stand_by_for
@@ -174,6 +175,11 @@ class AsyncHeldLock(_BaseLock[AsyncFlag]):
 async def take(job: AcquireJob) -> AsyncHeldLock:
     """Awaits an acquire. The job is responsible for the lease until a held lock takes it."""
     try:
+        if await is_inside_transaction():
+            raise Invalid(
+                "the Django transaction around async_to_sync would commit after this lock's "
+                "release: take the lock with Client.lock, outside of async_to_sync"
+            )
         return AsyncHeldLock(await job.wait_async())
     except BaseException as error:
         job.fail(error)

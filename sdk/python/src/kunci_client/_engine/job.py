@@ -9,11 +9,11 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
 from functools import partial
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from .._errors import Cancelled, Certainty, Closed, KunciError, LockLost, Retry, thread_died
 from .._names import wrong_type
-from .._options import Recipient
+from .._options import Recipient, Wanted
 from .._threads import Wakeup
 from .._transferred import Transferred
 from .engine import Engine
@@ -172,6 +172,13 @@ class RequestJob(Job[T]):
             self._undo(self._value)
 
 
+class Claim(NamedTuple):
+    """A lock that is asked for, and the endpoints of the client that asks."""
+
+    endpoints: list[str]
+    wanted: Wanted
+
+
 class AcquireJob(RequestJob[Lease]):
     """A request for a lease, whose caller tells the hooks how it has ended."""
 
@@ -180,9 +187,10 @@ class AcquireJob(RequestJob[Lease]):
         engine: Engine,
         request: Callable[[Engine], Coroutine[Any, Any, Lease]],
         reporter: Reporter | None,
+        claim: Claim,
     ) -> None:
         super().__init__(engine, request, discard)
-        self._reporter = reporter
+        self._reporter, self.claim = reporter, claim
 
     def result(self) -> Lease:
         lease = super().result()

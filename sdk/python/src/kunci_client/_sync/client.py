@@ -45,7 +45,8 @@ class Client(_BaseClient):
 
         Python can't stop a thread, so the block has to call `HeldLock.check` or watch
         `HeldLock.lost`. Its end releases the lock. The block's own error takes precedence, and a
-        release that no server confirms is only logged.
+        release that no server confirms is only logged. Inside a transaction of Django, the lock
+        stays held until that has ended.
 
         As a decorator it holds the lock during each call. It refuses an `async def` and a
         generator with `TypeError`, because their bodies run after the call. If the function returns

@@ -8,8 +8,8 @@ from typing import Self
 
 from .._bases import _BaseLock
 from .._callables import check_callback
-from .._engine.job import SIGNALS_EVERY, AcquireJob, TransferJob
-from .._engine.lease import PASSED_ON
+from .._engine.job import SIGNALS_EVERY, AcquireJob, Claim, TransferJob
+from .._engine.lease import PASSED_ON, Lease
 from .._errors import KunciError
 from .._held import BaseFlag
 from .._names import wrong_type
@@ -19,6 +19,7 @@ from .._own_time import own_time
 from .._state import Loss
 from .._threads import Wakeup
 from .._transferred import Transferred
+from .deferred import defer_release, take_again
 
 
 class Flag(BaseFlag):
@@ -53,6 +54,10 @@ class HeldLock(_BaseLock[Flag]):
 
     _flag = Flag
 
+    def __init__(self, lease: Lease, claim: Claim) -> None:
+        super().__init__(lease)
+        self._claim = claim
+
     def on_lost(self, callback: Callable[[Loss], object]) -> Callable[[], None]:
         """Calls `callback` once with the reason when the lock is lost, or now if it is lost.
 
@@ -76,6 +81,9 @@ class HeldLock(_BaseLock[Flag]):
 
         After a `KeyboardInterrupt` the release goes on in the background.
 
+        Inside a transaction of Django it returns at once, and the lock stays held until the
+        transaction has ended. A loss before the commit rolls back, and raises `LockLost` there.
+
         Args:
             close_for: Blocks conflicting requests until this long after the lock was granted, so
                 that a job doesn't run again too soon. After a shared lock, other readers still get
@@ -88,10 +96,14 @@ class HeldLock(_BaseLock[Flag]):
             KunciError: No server confirmed the release. The lease isn't renewed, and expires.
         """
         closed = nanoseconds("close_for", close_for) if close_for else 0
+        if not defer_release(self, closed):
+            self._release_now(closed)
+
+    def _release_now(self, close_for: int) -> None:
         try:
-            self._begin_release(closed).wait()
+            self._begin_release(close_for).wait()
         except BaseException:
-            self._begin_release(closed).abandon()
+            self._begin_release(close_for).abandon()
             raise
 
     def transfer(
@@ -142,7 +154,7 @@ class HeldLock(_BaseLock[Flag]):
 def take(job: AcquireJob, stop: threading.Event | None = None) -> HeldLock:
     """Waits for an acquire. The job is responsible for the lease until a held lock takes it."""
     try:
-        return HeldLock(job.wait(stop))
+        return take_again(job.claim) or HeldLock(job.wait(stop), job.claim)
     except BaseException as error:
         job.fail(error)
         raise

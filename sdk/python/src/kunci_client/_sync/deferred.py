@@ -1,0 +1,89 @@
+"""Defers a release until the end of Django's transactions, so that they commit under the lock."""
+
+from typing import TYPE_CHECKING
+
+from .._django import Transaction, open_transactions
+from .._engine.job import Claim
+from .._errors import Invalid, KunciError
+from .._log import alert
+from .._options import Wait
+from .._state import Loss
+
+if TYPE_CHECKING:
+    from .held import HeldLock
+
+
+class DeferredRelease:
+    """Releases a lock when the last of its transactions has ended."""
+
+    def __init__(self, lock: "HeldLock", close_for: int, transactions: list[Transaction]) -> None:
+        self.lock, self.close_for, self._transactions = lock, close_for, transactions
+        for transaction in transactions:
+            transaction.followers.append(self)
+
+    def check(self) -> None:
+        if loss := self.lock._lease.loss():
+            raise self.lock._lease.lost_by(loss)
+
+    def end(self, transaction: Transaction, *, is_committed: bool) -> None:
+        self._transactions.remove(transaction)
+        if not is_committed:
+            # A job whose writes are undone isn't done.
+            self.close_for = 0
+        if self._transactions:
+            return
+        try:
+            self.lock._release_now(self.close_for)
+        except KunciError as error:
+            # An error would tell the program that its commit has failed.
+            if is_committed and self.lock.loss is not Loss.TRANSFERRED:
+                message = "the release of %r failed after its transaction had committed: %s"
+                alert(message, self.lock.resource, str(error))
+
+    def withdraw(self) -> None:
+        while self._transactions:
+            self._transactions.pop().followers.remove(self)
+
+
+def defer_release(lock: "HeldLock", close_for: int) -> bool:
+    """Returns `False` if there is no transaction to wait for, or the lock has ended."""
+    transactions = open_transactions()
+    if not transactions or lock._lease.ending():
+        return False
+    # As without a transaction, the first release of a lock counts.
+    if all(release.lock is not lock for release in _deferred_in(transactions)):
+        DeferredRelease(lock, close_for, transactions)
+    return True
+
+
+def take_again(claim: Claim) -> "HeldLock | None":
+    """Returns the claimed lock if only this thread's transaction still holds it.
+
+    Raises:
+        Invalid: The request would wait for a lock that this thread's transaction holds.
+        LockInDoubt: The transaction's lock is uncertain or lost.
+    """
+    wanted = claim.wanted
+    names = {wanted.resource, *wanted.also}
+    for release in _deferred_in(open_transactions()):
+        lock, end = release.lock, release.lock._lease.ending()
+        held = lock._claim
+        is_given_up = end is not None and end.is_by_holder
+        if held.endpoints != claim.endpoints or names.isdisjoint(lock.resources) or is_given_up:
+            continue
+        is_covered = names <= set(lock.resources) and held.wanted.mode in ("exclusive", wanted.mode)
+        if is_covered and not release.close_for:
+            lock.check()
+            release.withdraw()
+            return lock
+        if wanted.wait is not Wait.TRY:
+            raise Invalid(
+                f"the lock on {lock.resource!r} is held until this Django transaction ends, so "
+                "this request would wait for itself: take one lock that covers both uses first"
+            )
+    return None
+
+
+def _deferred_in(transactions: list[Transaction]) -> list[DeferredRelease]:
+    followers = (each for transaction in transactions for each in transaction.followers)
+    return [each for each in followers if isinstance(each, DeferredRelease)]
