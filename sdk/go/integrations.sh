@@ -67,6 +67,8 @@ diff <(sed -n '/^func /,/^}/p' kubernetes/README.md) <(sed -n '/^func /,/^}/p' i
 go -C integrations vet ./... kunci.example/kunci-kubernetes
 # The elections mostly sleep, the longest for five minutes.
 go -C integrations test -vet=off -count=1 -parallel=32 -timeout=10m ./...
+./electors.sh oldest
+./electors.sh newest
 
 ./pack.sh
 forget_packages

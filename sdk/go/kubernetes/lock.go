@@ -10,8 +10,8 @@
 // promise holds whether the lease expires or an operator ends it.
 //
 // The frameworks don't always stop within that time: controller-runtime waits 30 s for its runnables, and RetryPeriod
-// plus RenewDeadline may exceed LeaseDuration. So if the elector or a manager's runnables still run a second before
-// the lock-delay can end, this package ends the process with exit code 1.
+// plus RenewDeadline may exceed LeaseDuration. So if the elector, its OnStartedLeading or a manager's runnables still run
+// a second before the lock-delay can end, this package ends the process with exit code 1.
 //
 // A paused process can act after any such time. Only a fence that checks the token stops it.
 package kuncik8s
@@ -31,7 +31,11 @@ import (
 	kunci "kunci.example/kunci-client"
 )
 
-const ttlDefault = 10 * time.Second
+const (
+	ttlDefault = 10 * time.Second
+	// successorWithin is how long a former leader looks for the name of its successor.
+	successorWithin = 200 * time.Millisecond
+)
 
 // A Config has the settings of a [Lock]. Resource and Identity are required.
 type Config struct {
@@ -61,7 +65,7 @@ type Lock struct {
 var _ resourcelock.Interface = (*Lock)(nil)
 
 // New returns a candidate, and sends nothing. The client needs the rights lock and read for the resource, and has to
-// stay open until the elector has stopped.
+// stay open until the leader's work has stopped.
 func New(client *kunci.Client, config Config) (*Lock, error) {
 	config.TTL = cmp.Or(config.TTL, ttlDefault)
 	switch {
@@ -115,6 +119,7 @@ func (l *Lock) Start(ctx context.Context) error {
 func (l *Lock) NeedLeaderElection() bool { return false }
 
 // Get returns a record that names the holder, or nobody if there is none. It has no AcquireTime or LeaderTransitions.
+// After a loss it never names this candidate, and never fails.
 func (l *Lock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
 	holder, remaining, err := l.holder(ctx)
 	if err != nil {
@@ -130,13 +135,28 @@ func (l *Lock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []b
 }
 
 func (l *Lock) holder(ctx context.Context) (identity string, remaining time.Duration, err error) {
-	// A leader asks no node, because client-go calls Get for ReleaseOnCancel before it stops the leader's work.
-	if t := l.term.Load(); t != nil {
-		return l.config.Identity, t.lease.Remaining(), t.over()
+	var status kunci.Status
+	// client-go calls Get for ReleaseOnCancel before it stops the leader's work. So a leader asks no node, and a former
+	// leader asks only briefly.
+	switch t := l.term.Load(); {
+	case t == nil && callerIsCoordinated():
+		err = fmt.Errorf("kunci: a coordinated election is %w, because the API server can't assign a lock of kunci: "+
+			"leave out LeaderElectionConfig.Coordinated", kunci.ErrInvalid)
+		l.refusals.note(readCall, err)
+	case t == nil:
+		status, err = l.client.Status(ctx, l.config.Resource)
+		err = nameSetting(err, l.config, 0)
+		l.refusals.note(readCall, err)
+	case t.isLeader():
+		return l.config.Identity, t.lease.Remaining(), nil
+	default:
+		ctx, cancel := context.WithTimeout(ctx, successorWithin)
+		defer cancel()
+		// After an error, an elector with Recovery would work on and try again. A record without a holder stops it.
+		if status, _ = l.client.Status(ctx, l.config.Resource); status.Token == t.lease.GrantToken() {
+			status = kunci.Status{}
+		}
 	}
-	status, err := l.client.Status(ctx, l.config.Resource)
-	err = nameSetting(err, l.config, 0)
-	l.refusals.note(readCall, err)
 	if status.Holder == l.config.Identity {
 		// Another process has this name, such as this pod before a restart. client-go would take it for itself.
 		status.Holder = fmt.Sprintf("%s (token %d)", status.Holder, status.Token)
@@ -188,10 +208,11 @@ func (l *Lock) RecordEvent(event string) {
 	switch t := l.term.Load(); {
 	case t == nil:
 	case event == "became leader":
-		t.callback.Store(callbackOfCaller())
-		t.watchdog.arm()
+		t.watchdog.arm(electorOfCaller())
+	case event == "resumed leading":
+		t.watchdog.arm(t.watchdog.elector.Load())
 	case event == "stopped leading":
-		t.watchdog.electorStopped.Store(true)
+		t.electorStopped()
 	}
 }
 

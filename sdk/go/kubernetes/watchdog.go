@@ -25,14 +25,22 @@ type watchdog struct {
 	leaseDuration time.Duration
 
 	confirmedAt    atomic.Pointer[time.Time] // when the last successful confirmation was sent
+	elector        atomic.Pointer[elector]   // nil until it leads
 	electorStopped atomic.Bool
 	armed          atomic.Bool // the leader's work may still run
 }
 
-func (w *watchdog) arm() {
+func (w *watchdog) arm(e *elector) {
+	w.elector.Store(e)
 	w.electorStopped.Store(false)
 	if !w.armed.Swap(true) {
 		go w.watch()
+	}
+}
+
+func (w *watchdog) disarm() {
+	if w.armed.Swap(false) {
+		w.elector.Load().forget()
 	}
 }
 
@@ -45,8 +53,8 @@ func (w *watchdog) watch() {
 		}
 		lookedAt = now
 		unconfirmed := now.Sub(*w.confirmedAt.Load())
-		if w.electorStopped.Load() && !managerIsStopping() {
-			w.armed.Store(false)
+		if w.electorStopped.Load() && !w.elector.Load().mayWork() && !managerIsStopping() {
+			w.disarm()
 		} else if unconfirmed >= lockDelay(w.leaseDuration)-exitWithin && w.hadTimeToStop(now.Sub(wokeAt)) {
 			exit(fmt.Errorf("kunci: the leadership of %s was last confirmed %v ago, and this process still works, "+
 				"though another may lead now: let work return when its context ends, or raise LeaseDuration (%v)",

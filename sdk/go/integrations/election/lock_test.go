@@ -55,6 +55,21 @@ func TestALockWinsOnlyOnce(t *testing.T) {
 	server.Hold(resource) // fails unless the resource is free
 }
 
+func TestAFormerLeaderSeesItsSuccessor(t *testing.T) {
+	server, lock := candidate(t)
+	check(t, lock.Update(t.Context(), claim))
+	check(t, lock.Update(t.Context(), resignation))
+	server.Hold(resource)
+	// On a slow machine, Get may give up on the name.
+	for began := time.Now(); time.Since(began) < time.Minute; {
+		record, _, err := lock.Get(t.Context())
+		if check(t, err); record.HolderIdentity == "other" {
+			return
+		}
+	}
+	t.Fatal("Get never named the holder")
+}
+
 func TestAGrantThatIsNotConfirmedLeavesTheCandidateInTheElection(t *testing.T) {
 	server, lock := candidate(t)
 	server.RefuseAnswers(kuncitest.Next{Op: kuncitest.Status}, "forbidden")
