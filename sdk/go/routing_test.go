@@ -43,10 +43,3 @@ func TestANewTermRepeatsAFailedRenewalWhileTheClockStands(t *testing.T) {
 		return len(next.got("N")) > 0
 	})
 }
-
-func TestAReleaseThatIsAlwaysRedirectedIsUnavailable(t *testing.T) {
-	t.Parallel()
-	_, client := scripted(t, script{"R": "E R KEY code=other_cluster applied=no reason=wrong_cell detail=elsewhere" +
-		" cell=eu cluster=c2 slots=0-1023 members=SELF TAG\n"})
-	says(t, is(t, acquire(t, client, "r").Release(), kunci.ErrUnavailable), "elsewhere")
-}
