@@ -129,7 +129,7 @@ pub(crate) const JOBS: &[Job] = &[
         stages: &[in_order![
             "{dist}",
             "{shipped} cargo xtask sdk python typescript go java rust",
-            "{shipped} cargo xtask conformance worker",
+            "{shipped} cargo xtask conformance loop",
             "{shipped} cargo xtask conformance --sessions",
             "{shipped} cargo xtask docs site",
             "cargo xtask packages --built {built} libraries python npm",

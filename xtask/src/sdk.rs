@@ -24,8 +24,8 @@ pub(crate) const DRIVERS: [&str; 5] = [
     "target/sdk/java/driver",
 ];
 
-/// TypeScript with `renewOn: "worker"`. It stays out of the long run, where each of its clients would start a JavaScript engine.
-const WORKER_DRIVER: &str = "target/sdk/typescript/driver worker";
+/// TypeScript with `renewOn: "loop"`, which isn't its default.
+const LOOP_DRIVER: &str = "target/sdk/typescript/driver loop";
 
 /// The tests of virtual threads need JDK 21 or later, which Debian 12 doesn't have.
 const NEWER_JDK: Tool =
@@ -116,13 +116,13 @@ fn java_version(jdk: &Path) -> Option<u32> {
 }
 
 /// Builds the harness and runs it with `arguments`. With none, or only `--sessions`, it runs the scenarios with all libraries.
-/// `worker` runs the scenarios with [`WORKER_DRIVER`].
+/// `loop` runs the scenarios with [`LOOP_DRIVER`].
 pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
     let start = match arguments[..] {
         [] => vec!["scenarios"],
-        ["worker"] => return harness(repo, &["scenarios", WORKER_DRIVER]),
-        ["--sessions"] => vec!["scenarios", "--sessions", WORKER_DRIVER],
+        ["loop"] => return harness(repo, &["scenarios", LOOP_DRIVER]),
+        ["--sessions"] => vec!["scenarios", "--sessions", LOOP_DRIVER],
         [task @ ("table" | "search"), ..] => {
             programs::provide_all(&["cc", "faketime", "mount", "prlimit", "setpriv", "strace", "unshare"])?;
             optimised::build(repo, "rust-driver")?;

@@ -53,6 +53,7 @@ final class Driver {
   private final Map<String, Future<String>> endings = new HashMap<>();
   private final Map<String, Election> elections = new HashMap<>();
   private final Set<String> led = ConcurrentHashMap.newKeySet();
+  private final Set<String> concluding = ConcurrentHashMap.newKeySet();
   private final HookCounts hooks = new HookCounts();
   private Client client;
   private Watch watch;
@@ -123,6 +124,8 @@ final class Driver {
       case "transfer" -> transfer(locks.get(key), command);
       case "adopt" -> adopt(key, command);
       case "drop" -> drop(locks.remove(key));
+      case "forgets" -> forget(key);
+      case "blocks" -> after(() -> Thread.sleep(command.number("time")), "unblocked");
       case "state" -> word(locks.get(key).state());
       case "token" -> Long.toString(locks.get(key).token());
       case "grant_token" -> Long.toString(locks.get(key).grantToken());
@@ -140,6 +143,8 @@ final class Driver {
       case "crowd" -> crowd(client.lock(key), command.number("count"));
       case "campaigns" -> campaign(key, command);
       case "role" -> led.contains(key) ? "leader" : "candidate";
+      case "check" -> check(locks.get(key));
+      case "concludes" -> after(() -> concluding.add(key), "concluding");
       case "resigns" -> resign(key);
       case "leader" ->
           client.election(key, Duration.ofSeconds(30)).leader().map(Holder::owner).orElse("nobody");
@@ -244,6 +249,12 @@ final class Driver {
     }
   }
 
+  private String forget(String key) {
+    locks.remove(key);
+    System.gc();
+    return "forgotten";
+  }
+
   private String work(Command command) throws InterruptedException {
     AtomicBoolean isEntered = new AtomicBoolean();
     try {
@@ -295,28 +306,54 @@ final class Driver {
   private String campaign(String key, Command command) {
     Election election = client.election(key, command.time("ttl"));
     elections.put(key, election);
-    Step run = () -> election.run(lock -> lead(lock, command.has("checks")));
-    endings.put(key, THREADS.submit(() -> after(run, "resigned")));
+    endings.put(key, THREADS.submit(() -> run(election, command)));
     return "begun";
   }
 
-  private void lead(HeldLock lock, boolean checks) throws InterruptedException {
+  private String run(Election election, Command command) throws Exception {
+    try {
+      election.run(lock -> lead(lock, command));
+      return "finished";
+    } catch (IOException e) {
+      return "own_error";
+    }
+  }
+
+  private void lead(HeldLock lock, Command command) throws IOException, InterruptedException {
     keep(lock);
     led.add(lock.resource());
     try {
-      while (checks) {
+      while (!concluding.remove(lock.resource())) {
         Thread.sleep(50);
-        lock.check();
+        if (command.has("checks")) {
+          lock.check();
+        }
       }
-      Thread.sleep(Long.MAX_VALUE);
+    } catch (InterruptedException e) {
+      if (!command.has("fails")) {
+        throw e;
+      }
     } finally {
       led.remove(lock.resource());
+    }
+    if (command.has("fails")) {
+      throw new IOException("the body's own error");
+    }
+  }
+
+  private static String check(HeldLock lock) {
+    try {
+      lock.check();
+      return "passed";
+    } catch (KunciException e) {
+      return "failed";
     }
   }
 
   private String resign(String key) throws Exception {
     elections.remove(key).close();
-    return endings.remove(key).get();
+    endings.remove(key).get();
+    return "resigned";
   }
 
   private static String after(Step step, String answer) throws Exception {

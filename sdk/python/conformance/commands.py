@@ -1,11 +1,13 @@
 """The clock, commands and answers that both drivers of contributing/conformance.md share."""
 
+import gc
 import logging
 import os
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from random import Random
 from typing import Any, Generic, NoReturn, TypeVar
 from urllib.parse import quote, unquote
@@ -38,6 +40,9 @@ _saying = threading.Lock()
 
 class OwnError(Exception):
     """The error of a body that was told to fail."""
+
+    def __init__(self) -> None:
+        super().__init__("the body's own error")
 
 
 class Command:
@@ -111,7 +116,8 @@ class BaseDriver(Generic[Lock]):
 
     def __init__(self) -> None:
         self.locks: dict[str, Lock] = {}
-        self.leading: set[str] = set()
+        self.leading: dict[str, Lock] = {}
+        self.concluding: set[str] = set()
         self._ahead = 0
         self._hook_calls: list[str] = []
 
@@ -141,6 +147,27 @@ class BaseDriver(Generic[Lock]):
             raise OwnError
         return "finished"
 
+    @contextmanager
+    def leadership(self, command: Command, lock: Lock) -> Iterator[None]:
+        """Encloses the body of `campaigns`."""
+        self.leading[command.key] = lock
+        try:
+            yield
+        finally:
+            del self.leading[command.key]
+            self.concluding.discard(command.key)
+            if command.fails:
+                raise OwnError
+
+    def do_forgets(self, command: Command) -> str:
+        del self.locks[command.key]
+        gc.collect()
+        return "forgotten"
+
+    def do_blocks(self, command: Command) -> str:
+        time.sleep(command.seconds())
+        return "unblocked"
+
     def do_state(self, command: Command) -> str:
         return self.locks[command.key].state
 
@@ -162,6 +189,17 @@ class BaseDriver(Generic[Lock]):
 
     def do_role(self, command: Command) -> str:
         return "leader" if command.key in self.leading else "candidate"
+
+    def do_check(self, command: Command) -> str:
+        try:
+            self.leading[command.key].check()
+        except KunciError:
+            return "failed"
+        return "passed"
+
+    def do_concludes(self, command: Command) -> str:
+        self.concluding.add(command.key)
+        return "concluding"
 
     def do_hooks(self, _: Command) -> str:
         kinds = ("acquired", "failed", "released", "lost")

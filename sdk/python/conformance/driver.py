@@ -140,17 +140,20 @@ class Driver(BaseDriver[HeldLock]):
         return ",".join(map(str, notes))
 
     def do_campaigns(self, command: Command) -> str:
-        def run(stop: threading.Event) -> None:
-            def lead(lock: HeldLock) -> None:
-                self.leading.add(command.key)
-                try:
-                    while not stop.is_set() and not lock.lost.wait(0.05):
+        def run(stop: threading.Event) -> str | None:
+            def lead(lock: HeldLock) -> str:
+                with self.leadership(command, lock):
+                    while command.key not in self.concluding:
+                        if stop.is_set() or lock.lost.wait(0.05):
+                            break
                         if command.checks:
                             lock.check()
-                finally:
-                    self.leading.remove(command.key)
+                return "finished"
 
-            self.client.election(command.key, **command.options()).run(lead, stop=stop)
+            try:
+                return self.client.election(command.key, **command.options()).run(lead, stop=stop)
+            except OwnError:
+                return "own_error"
 
         return self.begin(command, run)
 

@@ -134,17 +134,21 @@ class Driver(BaseDriver[AsyncHeldLock]):
         return ",".join(map(str, notes))
 
     async def do_campaigns(self, command: Command) -> str:
-        async def lead(lock: AsyncHeldLock) -> None:
-            self.leading.add(command.key)
-            try:
-                while command.checks:
+        async def lead(lock: AsyncHeldLock) -> str:
+            with self.leadership(command, lock):
+                while command.key not in self.concluding:
                     await asyncio.sleep(0.05)
-                    lock.check()
-                await asyncio.Event().wait()
-            finally:
-                self.leading.remove(command.key)
+                    if command.checks:
+                        lock.check()
+            return "finished"
 
-        return self.begin(command, self.client.election(command.key, **command.options()).run(lead))
+        async def run() -> str:
+            try:
+                return await self.client.election(command.key, **command.options()).run(lead)
+            except OwnError:
+                return "own_error"
+
+        return self.begin(command, run())
 
     async def do_resigns(self, command: Command) -> str:
         await self.stop(command)

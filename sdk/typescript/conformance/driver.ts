@@ -1,8 +1,9 @@
 // The driver of `contributing/conformance.md`: it reads one command per line, calls the installed package, and answers.
 
-import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { type AcquireOptions, Client, type HeldLock, type LockEvent, LockLostError, lockedJob } from "kunci-client";
 import { TestClock } from "kunci-client/testing";
 import { Command } from "./command.js";
@@ -15,14 +16,16 @@ interface Background {
   readonly answer: Promise<string | HeldLock>;
 }
 
-/** With the argument `worker`, the same scenarios check the other engine. */
-const renewOn = process.argv[2] === "worker" ? "worker" : "loop";
+/** With the argument `loop`, the same scenarios check the other engine. */
+const renewOn = process.argv[2] === "loop" ? "loop" : undefined;
 const clock = new TestClock();
 const locks = new Map<string, HeldLock>();
 /** The signals are taken at the grant, because asking a lock for its signal would read the clock. */
 const signals = new Map<string, AbortSignal>();
 const backgrounds = new Map<string, Background>();
-const leading = new Set<string>();
+const leading = new Map<string, HeldLock>();
+const concluding = new Set<string>();
+const ownError = new Error("the body's own error");
 const hookCalls = { acquired: 0, failed: 0, released: 0, lost: 0 };
 let client: Client;
 let events: AsyncIterator<LockEvent>;
@@ -86,6 +89,18 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
     await using _lock = find(locks, key);
     return "dropped";
   },
+  async forgets({ key }) {
+    locks.delete(key);
+    signals.delete(key);
+    await collectGarbage();
+    return "forgotten";
+  },
+  async blocks(command) {
+    // A program that chooses to renew on its event loop must not block it.
+    if (renewOn === "loop") await sleep(command.number("time"));
+    else Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, command.number("time"));
+    return "unblocked";
+  },
   state: ({ key }) => find(locks, key).state,
   token: ({ key }) => String(find(locks, key).token),
   grant_token: ({ key }) => String(find(locks, key).grantToken),
@@ -109,12 +124,21 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
     await Promise.all(Array.from({ length: command.number("count") }, () => client.with(command.key, {}, body)));
     return notes.join(",");
   },
-  campaigns: (command) =>
-    begin(command.key, async (signal) => {
-      await client.election(command.key, optionsOf(command)).run((lock) => lead(lock, command), { signal });
-      return "resigned";
-    }),
+  campaigns: (command) => begin(command.key, (signal) => campaign(command, signal)),
   role: ({ key }) => (leading.has(key) ? "leader" : "candidate"),
+  check({ key }) {
+    const lock = find(leading, key);
+    try {
+      lock.check();
+      return "passed";
+    } catch {
+      return "failed";
+    }
+  },
+  concludes({ key }) {
+    concluding.add(key);
+    return "concluding";
+  },
   resigns: ({ key }) => stop(key),
   leader: async ({ key }) => (await client.election(key).leader())?.owner ?? "nobody",
   async metadata({ key }) {
@@ -182,7 +206,6 @@ function stop(key: string): Promise<string> {
 }
 
 async function work(command: Command, signal: AbortSignal): Promise<string> {
-  const ownError = new Error("the body's own error");
   const [atLeastMs, leapMs] = [command.numberIf("once"), command.numberIf("leaps")];
   let hasEntered = false;
   const body = async (lock: HeldLock) => {
@@ -194,7 +217,10 @@ async function work(command: Command, signal: AbortSignal): Promise<string> {
   };
   try {
     if (atLeastMs === undefined) return await client.with(command.key, { ...optionsOf(command), signal }, body);
-    const options = { ttlMs: command.numberIf("ttl"), failIfBusy: command.flagIf("fail_if_busy") };
+    const { ttlMs, shared, permits } = optionsOf(command);
+    // The types of a job's options have no mode, but a program in JavaScript can pass one.
+    const mode = { ...(shared && { shared }), ...(permits && { permits }) };
+    const options = { ...mode, ttlMs, failIfBusy: command.flagIf("fail_if_busy") };
     const result = await lockedJob(command.key, { ...options, client, atLeastMs, signal }, body)();
     return result.ran ? result.value : "skipped";
   } catch (error) {
@@ -205,18 +231,38 @@ async function work(command: Command, signal: AbortSignal): Promise<string> {
   }
 }
 
-async function lead(lock: HeldLock, command: Command): Promise<void> {
-  const { resource, signal } = lock;
-  leading.add(resource);
+async function campaign(command: Command, signal: AbortSignal): Promise<string> {
+  const body = (lock: HeldLock) =>
+    lead(lock, command).finally(() => {
+      if (command.flagIf("fails")) throw ownError;
+    });
   try {
-    while (command.flagIf("checks")) {
+    return (await client.election(command.key, optionsOf(command)).run(body, { signal })) ?? "resigned";
+  } catch (error) {
+    if (error === ownError) return "own_error";
+    throw error;
+  }
+}
+
+async function lead(lock: HeldLock, command: Command): Promise<string> {
+  const { resource, signal } = lock;
+  leading.set(resource, lock);
+  try {
+    while (!concluding.delete(resource)) {
       await sleep(50, undefined, { signal });
-      lock.check();
+      if (command.flagIf("checks")) lock.check();
     }
-    if (!signal.aborted) await once(signal, "abort");
+    return "finished";
   } finally {
     leading.delete(resource);
   }
+}
+
+async function collectGarbage(): Promise<void> {
+  setFlagsFromString("--expose-gc");
+  // A weak reference keeps its target until the current turn of the event loop has ended.
+  await sleep(0);
+  runInNewContext("gc")();
 }
 
 function find<T>(map: Map<string, T>, key: string): T {

@@ -38,7 +38,6 @@ function connect(command: Command): Promise<Client> {
     owner: command.text("owner"),
     accessTokenFile: command.textIf("token_file"),
     sessions: command.text("way") === "session",
-    renewOn: command.textIf("crash") && !command.textIf("fault") ? "worker" : "loop",
   });
 }
 

@@ -9,6 +9,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +19,8 @@ import (
 
 	kunci "kunci.example/kunci-client"
 )
+
+var errOwn = errors.New("the body's own error")
 
 // A leapingClock moves ahead as in a suspend: it wakes nobody.
 type leapingClock struct {
@@ -27,10 +32,11 @@ func (c *leapingClock) Now() time.Duration { return c.Clock.Now() + time.Duratio
 
 // A slot has what the driver keeps under one key.
 type slot struct {
-	lock   atomic.Pointer[kunci.Lock]
-	leads  atomic.Bool
-	cancel context.CancelFunc     // of the work in the background
-	wait   func() (string, error) // for its result
+	lock      atomic.Pointer[kunci.Lock]
+	leads     atomic.Bool
+	concludes atomic.Bool            // ends the body of an election
+	cancel    context.CancelFunc     // of the work in the background
+	wait      func() (string, error) // for its result
 }
 
 func (s *slot) keep(lock *kunci.Lock, err error) (string, error) {
@@ -77,6 +83,7 @@ func (p *driver) play(c command) (word string, err error) {
 			Endpoints: c.list("endpoints"), Owner: c.text("owner"), Clock: p.clock,
 			CAFile: c.text("ca"), CertFile: c.text("cert"), KeyFile: c.text("cert_key"),
 			AccessTokenFile: c.text("token_file"), BestEffort: c.text("best_effort") == "true",
+			Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		}, append(c.clientOptions(), kunci.Observe(p.calls.hooks()))...)
 		return "connected", err
 	case "acquire":
@@ -100,7 +107,7 @@ func (p *driver) play(c command) (word string, err error) {
 	case "works":
 		return s.begin(func(ctx context.Context) (string, error) { return p.work(ctx, c) })
 	case "campaigns":
-		return s.begin(func(ctx context.Context) (string, error) { return "", p.campaign(ctx, c, s) })
+		return s.begin(func(ctx context.Context) (string, error) { return p.campaign(ctx, c, s) })
 	case "leader":
 		leader, err := p.client.Election(key).Leader(ctx)
 		if leader == nil {
@@ -129,6 +136,13 @@ func (p *driver) play(c command) (word string, err error) {
 	case "leaps":
 		p.clock.ahead.Add(int64(c.time("time")))
 		return "leapt", nil
+	case "forgets":
+		delete(p.slots, key)
+		runtime.GC()
+		return "forgotten", nil
+	case "blocks":
+		time.Sleep(c.time("time"))
+		return "unblocked", nil
 	case "closes":
 		return "closed", p.client.Close()
 	case "soak":
@@ -154,6 +168,11 @@ func (s *slot) play(c command) (string, error) {
 		return "resigned", choose(errors.Is(err, context.Canceled), nil, err)
 	case "role":
 		return choose(s.leads.Load(), "leader", "candidate"), nil
+	case "check":
+		return choose(lock.Check() == nil, "passed", "failed"), nil
+	case "concludes":
+		s.concludes.Store(true)
+		return "concluding", nil
 	case "release":
 		if c.time("close") > 0 {
 			return "released", lock.ReleaseAndStayClosed(c.time("close"))
@@ -200,12 +219,12 @@ func (p *driver) beginWatch(ctx context.Context, c command) (*kunci.Watch, error
 }
 
 func (p *driver) work(ctx context.Context, c command) (word string, err error) {
-	own, entered, ran := errors.New("the body's own error"), false, false
+	entered, ran := false, false
 	body := func(ctx context.Context, _ *kunci.Lock) error {
 		entered = true
 		stopped := sleep(ctx, c.time("time"))
 		p.clock.ahead.Add(int64(c.time("leaps")))
-		return cmp.Or(stopped, choose(c.text("fails") == "true", own, nil))
+		return cmp.Or(stopped, choose(c.text("fails") == "true", errOwn, nil))
 	}
 	if c.has("once") {
 		ran, err = p.client.RunOnce(ctx, c.text("key"), c.time("once"), body, c.options()...)
@@ -220,7 +239,7 @@ func (p *driver) work(ctx context.Context, c command) (word string, err error) {
 		return "skipped", nil
 	case !entered:
 		return "not_entered kind=" + answer("", err), nil
-	case err == own:
+	case err == errOwn:
 		return "own_error", nil
 	case errors.Is(err, kunci.ErrLost):
 		return "stopped", nil
@@ -229,22 +248,31 @@ func (p *driver) work(ctx context.Context, c command) (word string, err error) {
 	}
 }
 
-func (p *driver) campaign(ctx context.Context, c command, s *slot) error {
+func (p *driver) campaign(ctx context.Context, c command, s *slot) (string, error) {
 	election := p.client.Election(c.text("key"), c.options()...)
-	return election.Run(ctx, func(ctx context.Context, lock *kunci.Lock) error {
-		s.lock.Store(lock)
-		s.leads.Store(true)
-		defer s.leads.Store(false)
-		for sleep(ctx, workStep) == nil {
-			if c.text("checks") != "true" {
-				continue
-			}
-			if err := lock.Check(); err != nil {
-				return fmt.Errorf("lead: %w", err)
-			}
-		}
-		return ctx.Err()
+	err := election.Run(ctx, func(ctx context.Context, lock *kunci.Lock) error {
+		err := s.lead(ctx, lock, c.text("checks") == "true")
+		return choose(c.text("fails") == "true", errOwn, err)
 	})
+	if err == errOwn {
+		return "own_error", nil
+	}
+	return "finished", err
+}
+
+func (s *slot) lead(ctx context.Context, lock *kunci.Lock, checks bool) error {
+	s.lock.Store(lock)
+	s.leads.Store(true)
+	defer s.leads.Store(false)
+	for !s.concludes.Swap(false) && sleep(ctx, workStep) == nil {
+		if !checks {
+			continue
+		}
+		if err := lock.Check(); err != nil {
+			return fmt.Errorf("lead: %w", err)
+		}
+	}
+	return ctx.Err()
 }
 
 func (p *driver) crowd(ctx context.Context, c command) (string, error) {

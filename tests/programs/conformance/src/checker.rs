@@ -85,8 +85,6 @@ impl<'a> ScenarioChecker<'a> {
         for step in steps {
             log.note(step.line);
             let found = match step.words[..] {
-                ["except", driver] if settings.command.contains(driver) => break,
-                ["except", _] => continue,
                 [letter, ..] if LETTERS.contains(&letter) => checker.client_step(letter, step).await,
                 _ if checker.scripted.is_empty() => checker.cluster_step(step).await,
                 _ => checker.scripted_step(step).await,

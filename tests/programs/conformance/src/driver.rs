@@ -22,8 +22,8 @@ pub(crate) struct Driver {
     guarded: Option<GuardedProcess>,
     input: ChildStdin,
     output: mpsc::UnboundedReceiver<String>,
-    /// How many lines the driver has written to standard error.
-    logged: watch::Receiver<usize>,
+    /// The lines that the driver has written to standard error.
+    logged: watch::Receiver<Vec<String>>,
     log: SharedLog,
 }
 
@@ -92,20 +92,25 @@ impl Driver {
                 let _ = lines.send(line);
             }
         });
-        let (errors, (count, logged)) = (log.clone(), watch::channel(0));
+        let (errors, (written, logged)) = (log.clone(), watch::channel(Vec::new()));
         tokio::spawn(async move {
             while let Ok(Some(line)) = stderr.next_line().await {
                 errors.note(&format!("! {line}"));
-                count.send_modify(|count| *count += 1);
+                written.send_modify(|written| written.push(line));
             }
         });
         Ok(Self { process, guarded: None, input, output, logged, log })
     }
 
+    /// Sends a command, and doesn't wait for the answer.
+    pub(crate) async fn tell(&mut self, command: &str) -> anyhow::Result<()> {
+        self.log.note(&format!("> {command}"));
+        self.input.write_all(format!("{command}\n").as_bytes()).await.context("the driver has ended")
+    }
+
     /// Sends a command and returns the answer.
     pub(crate) async fn ask(&mut self, command: &str) -> anyhow::Result<String> {
-        self.log.note(&format!("> {command}"));
-        self.input.write_all(format!("{command}\n").as_bytes()).await.context("the driver has ended")?;
+        self.tell(command).await?;
         let answer = self.read().await?;
         self.log.note(&format!("< {answer}"));
         Ok(answer)
@@ -116,8 +121,9 @@ impl Driver {
         line.with_context(|| format!("no answer within {HANG:?}"))?.context("the driver has ended")
     }
 
-    pub(crate) fn logged_lines(&self) -> usize {
-        *self.logged.borrow()
+    /// How many lines of standard error contain this text.
+    pub(crate) fn logged_lines(&self, text: &str) -> usize {
+        self.logged.borrow().iter().filter(|line| line.contains(text)).count()
     }
 
     /// Sends a signal to the driver, never to its guardian.

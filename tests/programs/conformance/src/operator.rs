@@ -93,6 +93,14 @@ impl ClusterOperator {
         self.run(&format!("status {resource}")).await
     }
 
+    /// The owners of the waiters whose clients are connected, in the order of the queue.
+    pub(crate) async fn attached_waiters(&self, resource: &str) -> anyhow::Result<Vec<String>> {
+        let queue = self.run(&format!("queue {resource}")).await?;
+        let waiters = queue["waiters"].as_array().context("the queue has no waiters")?;
+        let attached = waiters.iter().filter(|waiter| waiter["attached"] == true);
+        Ok(attached.filter_map(|waiter| waiter["owner"].as_str()).map(str::to_owned).collect())
+    }
+
     /// How often the resource was granted.
     pub(crate) async fn grants(&self, resource: &str) -> anyhow::Result<usize> {
         let history = self.run(&format!("history {resource}")).await?;

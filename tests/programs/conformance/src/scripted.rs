@@ -16,8 +16,8 @@ const GRANT: &str = "token=7 lease=G1GPxVcMJ92LkGzjRBtnGQ ttl_ms=600000";
 /// What a node does with a request.
 #[derive(Clone)]
 pub(crate) enum Reaction {
-    /// It answers as a leader whose resources are all free.
-    Usual,
+    /// It answers as a leader whose resources are all free. These fields are added, or replace those of the same names.
+    Usual(String),
     /// It keeps the request until [`NodeScript::answer_late`].
     Silence,
     Hangup,
@@ -26,6 +26,8 @@ pub(crate) enum Reaction {
 }
 
 impl Reaction {
+    const USUAL: Self = Self::Usual(String::new());
+
     pub(crate) fn grant() -> Self {
         Self::Answer('A', GRANT.to_owned())
     }
@@ -53,8 +55,13 @@ impl NodeScript {
     /// Gives the usual answer to each request that has met silence.
     pub(crate) fn answer_late(&mut self) {
         for (line, connection) in std::mem::take(&mut self.unanswered) {
-            self.react(&line, &Reaction::Usual, &connection);
+            self.react(&line, &Reaction::USUAL, &connection);
         }
+    }
+
+    /// How many requests of one operation the node has got.
+    pub(crate) fn count(&self, operation: char) -> usize {
+        self.requests.iter().filter(|line| line.starts_with(operation)).count()
     }
 
     /// Whether a connection that has had its welcome is still open.
@@ -82,13 +89,16 @@ impl NodeScript {
         self.requests.push(split_tag(line).0.to_owned());
         let reaction =
             self.next_reactions.remove(&operation).or_else(|| self.reactions.get(&operation).cloned());
-        self.react(line, &reaction.unwrap_or(Reaction::Usual), connection);
+        self.react(line, &reaction.unwrap_or(Reaction::USUAL), connection);
     }
 
     fn react(&mut self, line: &str, reaction: &Reaction, connection: &LineSender) {
         let (request, tag) = split_tag(line);
         let (result, fields) = match reaction {
-            Reaction::Usual => self.usual_answer(request),
+            Reaction::Usual(changes) => {
+                let (result, fields) = self.usual_answer(request);
+                (result, with_changes(&fields, changes))
+            }
             Reaction::Silence => return self.unanswered.push((line.to_owned(), connection.clone())),
             Reaction::Hangup => return drop(connection.send(None)),
             Reaction::Answer(result, fields) => (*result, fields.clone()),
@@ -108,7 +118,7 @@ impl NodeScript {
         let federation = if self.is_cell { "federation=f" } else { "" };
         match request.chars().next().unwrap_or_default() {
             'H' => ('W', format!("version=3 cluster={} {federation}", self.cluster)),
-            'A' if request.contains(" session=") => ('A', format!("{GRANT} lost=0 end_age_ms=86400000")),
+            'A' if request.contains(" session=") => ('A', format!("{GRANT} lost=0 end_age_ms=31622400000")),
             'A' => ('A', GRANT.to_owned()),
             'N' => ('N', "ttl_ms=600000".to_owned()),
             'Q' => ('Q', "held=false queue=0".to_owned()),
@@ -122,6 +132,12 @@ impl NodeScript {
             operation => (operation, String::new()),
         }
     }
+}
+
+fn with_changes(fields: &str, changes: &str) -> String {
+    let is_changed =
+        |word: &str| word.split_inclusive('=').next().is_some_and(|name| field(changes, name).is_some());
+    fields.split(' ').filter(|word| !is_changed(word)).chain([changes]).collect::<Vec<_>>().join(" ")
 }
 
 fn split_tag(line: &str) -> (&str, &str) {

@@ -16,6 +16,8 @@ const LOSS_LATE_MAX: Duration = Duration::from_secs(3);
 /// The TTL of a request whose step gives none. Neither its first renewal nor its expiry comes within the limit for hangs, so
 /// neither can stand in for a notification or a release that is missing.
 const LONG_TTL: &str = " ttl=600000";
+/// The answers that only say that a command was carried out.
+const RECEIPTS: [&str; 7] = ["begun", "abandoned", "dropped", "forgotten", "leapt", "resigned", "concluding"];
 
 impl<'a> ScenarioChecker<'a> {
     /// Runs a client's step and returns its answer, or the empty text for a step that has none.
@@ -33,7 +35,9 @@ impl<'a> ScenarioChecker<'a> {
             [verb @ ("ends" | "leader" | "campaigns" | "state" | "release" | "transfer"), key] => {
                 format!("{verb} key={key}{fields}")
             }
-            [verb @ ("drop" | "abandon" | "resigns"), key] => format!("{verb} key={key}"),
+            [verb @ ("drop" | "forgets" | "abandon" | "resigns" | "concludes"), key] => {
+                format!("{verb} key={key}")
+            }
             ["adopt", key] => {
                 format!("adopt key={key} {}", self.transferred.as_ref().context("nothing was transferred")?)
             }
@@ -54,7 +58,7 @@ impl<'a> ScenarioChecker<'a> {
             _ => return self.compound_step(letter, step).await,
         };
         let answer = self.ask(letter, &command).await?;
-        let is_receipt = ["begun", "abandoned", "dropped", "leapt", "resigned"].contains(&answer.as_str());
+        let is_receipt = RECEIPTS.contains(&answer.as_str());
         Ok(if is_receipt && !command.starts_with("loses") { String::new() } else { answer })
     }
 
@@ -63,7 +67,18 @@ impl<'a> ScenarioChecker<'a> {
         match step.words[1..] {
             ["connects"] => self.connect(letter, Some(step)).await,
             ["error" | "field" | "says" | "names" | "took", ..] => self.look_at_answer(letter, step),
-            ["logged"] => Ok(self.driver(letter)?.logged_lines().to_string()),
+            ["logged", ref words @ ..] => {
+                let (driver, text) = (self.driver(letter)?, words.join(" "));
+                until_ok(async || {
+                    let found = driver.logged_lines(&text).to_string();
+                    step.check(&found).map(|()| found)
+                })
+                .await
+            }
+            ["blocks"] => {
+                let command = format!("blocks time={}", (2 * HANG).as_millis());
+                self.driver(letter)?.tell(&command).await.map(|()| String::new())
+            }
             ["insists", key] => {
                 self.ask_until_expected(letter, &format!("try key={key}{LONG_TTL}"), step).await
             }
@@ -74,7 +89,7 @@ impl<'a> ScenarioChecker<'a> {
             }
             // A keep doesn't report the length of a queue.
             ["queue", ..] if self.settings.has_sessions => Ok(step.first_expected().to_owned()),
-            [verb @ ("final" | "role" | "queue"), key] => {
+            [verb @ ("final" | "role" | "check" | "queue"), key] => {
                 self.ask_until_expected(letter, &format!("{verb} key={key}"), step).await
             }
             ["turns", key] => self.ask_until_expected(letter, &format!("state key={key}"), step).await,

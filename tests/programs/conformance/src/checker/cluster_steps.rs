@@ -19,7 +19,7 @@ impl ScenarioChecker<'_> {
     pub(super) async fn cluster_step(&mut self, step: &ScriptStep<'_>) -> anyhow::Result<String> {
         let operator = &mut self.nodes.operator;
         match step.words[..] {
-            ["holder" | "holders" | "waiters" | "grants" | "locks", ..] => {
+            ["holder" | "holders" | "waiters" | "order" | "grants" | "locks", ..] => {
                 return until_ok(async || {
                     let found = self.look(&step.words).await?;
                     step.check(&found).map(|()| found)
@@ -50,12 +50,11 @@ impl ScenarioChecker<'_> {
             ["caller", "removed"] => drop(operator.run("access caller remove worker").await?),
             ["rebuilt"] => self.nodes.rebuild().await?,
             ["members", "replaced"] => self.nodes.replace_members().await?,
-            ["quorum" | "node", "back"] => self.start_missing().await?,
-            ["nodes", "restart"] => {
-                self.nodes.members.into_iter().try_for_each(|index| self.nodes.kill(index))?;
-                self.start_missing().await?;
+            ["quorum" | "node" | "nodes", "back"] => self.start_missing().await?,
+            ["nodes", "die"] => {
+                self.nodes.members.into_iter().try_for_each(|index| self.nodes.kill(index))?
             }
-            ["leader" | "quorum", _, ..] => self.leader_step(&step.words).await?,
+            ["leader" | "follower" | "quorum", _, ..] => self.leader_step(&step.words).await?,
             _ => self.network_step(&step.words)?,
         }
         self.changed_at = Instant::now();
@@ -79,6 +78,7 @@ impl ScenarioChecker<'_> {
                 status["holderCount"].as_u64().unwrap_or(u64::from(status["held"] == true)).to_string()
             }
             ["waiters", resource] => operator.status(resource).await?["queueLength"].to_string(),
+            ["order", resource] => operator.attached_waiters(resource).await?.join(","),
             ["grants", resource] => operator.grants(resource).await?.to_string(),
             ["locks"] => operator.locks().await?.to_string(),
             _ => bail!("expected a step that the top of tests/vectors/conformance.txt lists"),
@@ -105,6 +105,7 @@ impl ScenarioChecker<'_> {
                 self.change(&[], |faults| (faults.slow_node, faults.delay) = (Some(leader), delay))
             }
             ["leader", "dies"] => self.nodes.kill(leader),
+            ["follower", "dies"] => self.nodes.kill(next),
             ["leader", "stops"] => self.nodes.signal(leader, Signal::STOP),
             ["leader", "unreachable"] => self.change(&[], |faults| faults.unreachable = Some(leader)),
             ["quorum", "lost"] => self.nodes.kill(next).and_then(|()| self.nodes.kill(leader)),

@@ -3,7 +3,7 @@
 use super::ScenarioChecker;
 use super::traffic_steps::request_letter;
 use crate::proxy::field;
-use crate::script::ScriptStep;
+use crate::script::{ScriptStep, seconds};
 use crate::scripted::{NodeScript, Reaction, ScriptedNode};
 use crate::wait::until_ok;
 use anyhow::{Context, bail, ensure};
@@ -13,7 +13,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpListener;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// Longer than the 3 s after which a client tries a broken connection again.
 const QUIET_TIME: Duration = Duration::from_millis(3_500);
@@ -46,6 +46,13 @@ impl ScenarioChecker<'_> {
                     step.check(&found).map(|()| found)
                 })
                 .await;
+            }
+            [name, "gets", operation, "every", time] => {
+                let (node, letter, pause_max) =
+                    (self.node(name)?, request_letter(operation)?, seconds(time)?);
+                return Ok(until_ok(async || count_steady_requests(node, letter, pause_max).await)
+                    .await?
+                    .to_string());
             }
             ["different", "acquires"] => {
                 return Ok(BTreeSet::from_iter(self.requests('A')).len().to_string());
@@ -81,10 +88,12 @@ impl ScenarioChecker<'_> {
 
     fn reaction(&self, words: &[&str], step: &ScriptStep<'_>) -> anyhow::Result<Reaction> {
         Ok(match *words {
-            ["usual"] => Reaction::Usual,
+            ["usual"] => Reaction::Usual(fields(step)),
             ["silence"] => Reaction::Silence,
             ["hangup"] => Reaction::Hangup,
             ["grant"] => Reaction::grant(),
+            ["timed_out"] => Reaction::Answer('T', fields(step)),
+            ["cancelled"] => Reaction::Answer('C', fields(step)),
             ["welcome"] => Reaction::Answer('W', fields(step)),
             ["error"] => Reaction::Answer('E', fields(step)),
             ["leader", name] => Reaction::Answer('M', format!("leader={}", self.address(name)?)),
@@ -130,6 +139,22 @@ impl ScenarioChecker<'_> {
         })
         .await
     }
+}
+
+/// Counts a node's requests of one operation for twice `pause_max`. Fails at a longer pause than that between two of them.
+async fn count_steady_requests(
+    node: &ScriptedNode,
+    letter: char,
+    pause_max: Duration,
+) -> anyhow::Result<usize> {
+    let (mut script, ends_at) = (node.script.subscribe(), Instant::now() + 2 * pause_max);
+    let before = script.borrow().count(letter);
+    let mut seen = before;
+    while Instant::now() < ends_at {
+        let next = timeout(pause_max, script.wait_for(|script| script.count(letter) > seen)).await;
+        seen = next.context("found a longer pause")??.count(letter);
+    }
+    Ok(seen - before)
 }
 
 /// A step's fields as a line of the protocol has them.

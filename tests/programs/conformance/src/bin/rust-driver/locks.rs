@@ -1,9 +1,9 @@
 //! Carries out the harness's commands with one client, using only the library's public interface and the clock.
 
+use crate::candidate::Candidate;
 use crate::command::DriverCommand;
 use crate::observer::DriverObserver;
 use crate::words;
-use crate::work::STEP;
 use anyhow::Context;
 use kunci_client::unstable::MovableClock;
 use kunci_client::{
@@ -11,7 +11,6 @@ use kunci_client::{
 };
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::rc::{Rc, Weak};
 use std::sync::mpsc;
 use std::time::Duration;
 use tokio::task::{JoinHandle, JoinSet, spawn_local};
@@ -33,8 +32,7 @@ pub(crate) struct DriverLocks {
     /// The states of transferred locks. A transfer consumes the `HeldLock`, so later commands read its state here.
     transferred: BTreeMap<String, States>,
     tasks: BTreeMap<String, JoinHandle<Result<TaskEnd, Error>>>,
-    /// The reference count shows whether an election leads: its task holds one strong reference, and its running body a second.
-    elections: BTreeMap<String, Weak<()>>,
+    candidates: BTreeMap<String, Candidate>,
 }
 
 impl DriverLocks {
@@ -61,8 +59,8 @@ impl DriverLocks {
             Some(endpoints) => builder.connect(endpoints.split(',')).await?,
             None => builder.connect_from_env().await?,
         };
-        let (held, transferred, tasks, elections) = Default::default();
-        Ok(Self { client, clock, observer, held, transferred, tasks, elections })
+        let (held, transferred, tasks, candidates) = Default::default();
+        Ok(Self { client, clock, observer, held, transferred, tasks, candidates })
     }
 
     pub(crate) async fn answer(&mut self, command: &DriverCommand) -> anyhow::Result<String> {
@@ -88,6 +86,7 @@ impl DriverLocks {
             }
             "release" => self.take(key)?.release().await.map(|()| "released")?,
             "drop" => self.take(key).map(|_| "dropped")?,
+            "forgets" => self.take(key).map(std::mem::forget).map(|()| "forgotten")?,
             "state" => words::state(match self.transferred.get_mut(key) {
                 Some(states) => states.next().await.unwrap_or(State::Lost),
                 None => self.lock(key)?.state(),
@@ -105,8 +104,9 @@ impl DriverLocks {
                 "leapt"
             }
             "crowd" => return self.crowd(command).await,
-            "role" if self.elections.get(key).context("no such election")?.strong_count() > 1 => "leader",
-            "role" => "candidate",
+            "role" => self.candidate(key)?.role(),
+            "check" => self.candidate(key)?.check().await?,
+            "concludes" => self.candidate(key)?.conclude().map(|()| "concluding")?,
             "leader" => {
                 let leader = self.client.election(key).leader().await?;
                 return Ok(leader.map_or("nobody".to_owned(), |leader| leader.owner));
@@ -178,6 +178,10 @@ impl DriverLocks {
         self.held.get(key).context("no such lock")
     }
 
+    fn candidate(&self, key: &str) -> anyhow::Result<&Candidate> {
+        self.candidates.get(key).context("no such election")
+    }
+
     fn begin(&mut self, key: &str, command: &DriverCommand) -> anyhow::Result<()> {
         let request = self.request(command)?;
         let task = match command.verb.as_str() {
@@ -190,17 +194,10 @@ impl DriverLocks {
                 spawn_local(work(request, job, body))
             }
             _ => {
-                let (election, running) = (self.client.election(key).ttl(command.time("ttl")?), Rc::new(()));
-                self.elections.insert(key.to_owned(), Rc::downgrade(&running));
-                let checks = command.optional("checks").is_some();
-                let lead = async move |lock: &HeldLock| {
-                    let _leading = running.clone();
-                    while !checks || lock.check().is_ok() {
-                        sleep(STEP).await;
-                    }
-                    TaskEnd::Word("returned")
-                };
-                spawn_local(async move { election.run(lead).await })
+                let election = self.client.election(key).ttl(command.time("ttl")?);
+                let (candidate, run) = Candidate::new(election, command);
+                self.candidates.insert(key.to_owned(), candidate);
+                spawn_local(async { run.await.map(TaskEnd::Word) })
             }
         };
         self.tasks.insert(key.to_owned(), task);

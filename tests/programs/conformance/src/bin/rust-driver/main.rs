@@ -2,6 +2,7 @@
 //! a wrapper, for the table of holders.
 #![expect(clippy::print_stdout, reason = "the harness reads the answers there")]
 
+mod candidate;
 mod command;
 mod holder;
 mod locks;
@@ -14,8 +15,11 @@ mod wrapped;
 use anyhow::Context;
 use command::DriverCommand;
 use locks::DriverLocks;
+use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::LocalSet;
+use tracing_subscriber::filter::LevelFilter;
 
 #[tokio::main(worker_threads = 2)]
 async fn main() -> anyhow::Result<()> {
@@ -37,7 +41,9 @@ async fn answer_all(mut input: mpsc::UnboundedReceiver<String>) -> anyhow::Resul
         let answer = match command.verb.as_str() {
             "soak" => soak::run(&command).await.map(|()| "done".to_owned()),
             "hold" => return holder::run(&command).await,
+            "blocks" => Ok(block_runtime(command.time("time")?)),
             "connect" => DriverLocks::connect(&command).await.map(|connected| {
+                log_warnings();
                 locks = Some(connected);
                 "connected".to_owned()
             }),
@@ -47,4 +53,18 @@ async fn answer_all(mut input: mpsc::UnboundedReceiver<String>) -> anyhow::Resul
         println!("{}", answer.or_else(|error| error.downcast().map(|error| words::error(&error)))?);
     }
     Ok(())
+}
+
+/// The harness counts the library's warnings on standard error.
+fn log_warnings() {
+    tracing_subscriber::fmt().with_max_level(LevelFilter::WARN).with_writer(std::io::stderr).init();
+}
+
+/// Blocks this thread and every worker of the program's runtime.
+fn block_runtime(time: Duration) -> String {
+    for _ in 0..Handle::current().metrics().num_workers() {
+        tokio::spawn(async move { std::thread::sleep(time) });
+    }
+    std::thread::sleep(time);
+    "unblocked".to_owned()
 }
