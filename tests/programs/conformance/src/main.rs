@@ -59,10 +59,11 @@ enum HarnessTask {
     Judge { files: Vec<PathBuf> },
 }
 
-// The proxies run on the worker. So no renewal waits while the main thread starts or kills a process.
-#[tokio::main(worker_threads = 1)]
-async fn main() -> ExitCode {
-    match run(HarnessArguments::parse()).await {
+fn main() -> ExitCode {
+    // A nice value belongs to one thread, and to those that it starts later. So this comes before the runtime. Only root may raise its
+    // priority, and the scenarios run without that too.
+    let _ = setpriority_process(None, NICENESS);
+    match run(HarnessArguments::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error:#}");
@@ -71,13 +72,13 @@ async fn main() -> ExitCode {
     }
 }
 
+// The proxies run on the worker. So no renewal waits while the main thread starts or kills a process.
+#[tokio::main(worker_threads = 1)]
 async fn run(HarnessArguments { kunci, task }: HarnessArguments) -> anyhow::Result<()> {
     let kunci = kunci.canonicalize().with_context(|| format!("find {}", kunci.display()))?;
     // Each connection of each client costs the proxy two descriptors.
     let maximum = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).context("allow more open files")?;
-    // Only root may raise its priority. The scenarios run without that too.
-    let _ = setpriority_process(None, NICENESS);
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let work = async {
         match task {
