@@ -9,8 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"os"
 	"runtime"
 	"strings"
 	"sync"
@@ -83,7 +81,6 @@ func (p *driver) play(c command) (word string, err error) {
 			Endpoints: c.list("endpoints"), Owner: c.text("owner"), Clock: p.clock,
 			CAFile: c.text("ca"), CertFile: c.text("cert"), KeyFile: c.text("cert_key"),
 			AccessTokenFile: c.text("token_file"), BestEffort: c.text("best_effort") == "true",
-			Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		}, append(c.clientOptions(), kunci.Observe(p.calls.hooks()))...)
 		return "connected", err
 	case "acquire":
