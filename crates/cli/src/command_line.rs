@@ -327,6 +327,14 @@ mod tests {
     }
 
     #[test]
+    fn the_help_of_exec_has_at_most_100_lines() {
+        // The width is set, because that of a terminal would count otherwise.
+        let error =
+            Cli::command().term_width(100).try_get_matches_from(["kunci", "exec", "--help"]).unwrap_err();
+        assert!(error.to_string().lines().count() <= 100, "{error}");
+    }
+
+    #[test]
     fn a_long_help_has_exit_codes_if_the_short_one_has() {
         let has_codes = |help: &clap::builder::StyledStr| help.to_string().contains("Exit codes");
         let root = Cli::command();

@@ -54,7 +54,7 @@ pub(crate) enum Exit {
     Fatal,
     /// `exec`: another client had the lock, or it was closed.
     Busy,
-    /// `exec`, `guard` and `elect`: the lock was lost while the work ran, or the work may go on.
+    /// `exec`, `guard` and `elect`: the lock was lost while the work ran, kunci had to end the work, or the work may go on.
     Lost,
     /// `exec`: refused for another reason than a busy lock.
     NotAllowed,
@@ -256,7 +256,7 @@ mod tests {
         of_commands.extend([Exit::Drift, Exit::PartlyClosed].map(Exit::code));
         of_commands.sort_unstable();
         assert_eq!(below("Exit codes of a command"), of_commands);
-        assert_eq!(below("Exit codes of a job"), listed(crate::wrappers::exec::CODES));
+        assert_eq!(below("Exit codes of a job"), listed(crate::wrappers::exec::AFTER_HELP));
         let of_node = [Exit::Done, Exit::Refused, Exit::Usage, Exit::Fatal, Exit::Signal(0)];
         assert_eq!(below("Exit codes of a node"), of_node.map(Exit::code));
     }
@@ -276,7 +276,7 @@ mod tests {
             Exit::NotFound,
             Exit::Signal(0),
         ];
-        assert_eq!(listed(crate::wrappers::exec::CODES), of_exec.map(Exit::code));
+        assert_eq!(listed(crate::wrappers::exec::AFTER_HELP), of_exec.map(Exit::code));
         let of_services = [Exit::Done, Exit::Refused, Exit::Usage, Exit::Fatal];
         assert_eq!(listed(crate::commands::dev_cluster::AFTER_HELP), of_services.map(Exit::code));
     }

@@ -1,5 +1,6 @@
 //! The flags that several commands share. Nothing here imports a command.
 
+mod access_token;
 mod dashed;
 mod endpoints;
 mod lock;
@@ -8,6 +9,7 @@ mod replication;
 mod retry;
 mod scope;
 
+pub(crate) use access_token::AccessTokenArgs;
 pub(crate) use dashed::with_plain_lease_ids;
 pub(crate) use endpoints::{AskArgs, EndpointsArgs};
 pub(crate) use lock::{LeaseArgs, LockArgs, ModeArgs, WaitArguments, Waiting};

@@ -14,7 +14,7 @@ pub use leftovers::HookLeftovers;
 pub use standing::{CandidateRole, KnownHolder, LeaderJson, Standing};
 
 use crate::environment::Environment;
-use crate::grace::GraceSettings;
+use crate::grace::{GraceSettings, HOLD_LIMIT};
 use crate::messages::Messages;
 use crate::release::{LockInUse, ReleaseKind, UnusedLock, WorkEnded, WorkMayRun};
 use kunci_process::{Alarm, BootClock, boot_now};
@@ -73,7 +73,7 @@ impl Sidecar<'_> {
         self.hooks(environment).stop_now().await.map(drop).map_err(
             |StopFailure { work: WorkMayRun(why), .. }| {
                 self.output.write(&format!(
-                    "{why}; with --stop-first, the hook must also succeed when nothing runs"
+                    "{why}; the hook runs once before the first campaign, so it must also succeed when nothing runs"
                 ));
                 NotStopped
             },
@@ -110,6 +110,7 @@ impl Sidecar<'_> {
             asked = &mut asked => request.insert(asked).reason(),
             why = self.health.until_unfit_to_lead() => why,
             Err(why) = self.watch(&mut service, &lock, environment) => why,
+            never = self.warn_of_hold_limit(&lock) => match never {},
         };
         self.standing.step_down();
         self.health.check_as_leader(None);
@@ -175,6 +176,17 @@ impl Sidecar<'_> {
         loop {
             service.watch_once(lock).await?;
         }
+    }
+
+    async fn warn_of_hold_limit(&self, lock: &LockInUse) -> Infallible {
+        if lock.held().until_final().await.is_ok() {
+            let left = lock.held().remaining().saturating_sub(self.settings.notice());
+            self.output.write(&format!(
+                "the lock on {} is about to reach {HOLD_LIMIT}, so this leader steps down in {left:.1?}",
+                lock.resources()
+            ));
+        }
+        std::future::pending().await
     }
 
     /// A program that has asked whether it leads may work for the `remainingMs` of the answer. This waits for that time, but only

@@ -3,15 +3,16 @@
 mod keeper;
 mod lock;
 mod supervise;
-mod term;
 
 pub use supervise::SignalTo;
 
 use crate::environment::Environment;
 use crate::grace::{GraceSettings, reaper_kills_at};
+use crate::leftovers::Leftovers;
 use crate::messages::Messages;
 use crate::release::{ReleaseKind, UnusedLock, WorkEnded, WorkMayRun};
 use crate::signals::AllSignals;
+use crate::term::TermRecipients;
 use crate::tree::{CommandEnd, KillCause, ProcessesEnded, Tree, TreePurpose};
 use keeper::CommandKeeper;
 use kunci_process::BootClock;
@@ -21,7 +22,6 @@ use std::ffi::OsString;
 use std::io;
 use std::time::Duration;
 use supervise::{ExecOutcome, Supervisor};
-use term::TermRecipients;
 
 /// A command, and how it is run under a lock.
 pub struct LockedCommand<'a> {
@@ -51,6 +51,8 @@ pub enum ExecError {
     NotStarted(io::Error),
     /// The lock was lost, or processes of the command are left. The user was told.
     Lost,
+    /// The command has exited with 0, but others of its processes had to be ended. The user was told.
+    CutShort,
 }
 
 impl LockedCommand<'_> {
@@ -69,6 +71,7 @@ impl LockedCommand<'_> {
         tree.start();
         let Self { settings, signals, signal_to, at_least, output, .. } = self;
         let keeper = CommandKeeper::new(settings);
+        let mut leftovers = Leftovers::new(settings.grace(), output);
         let supervisor = Supervisor {
             tree: &mut tree,
             keeper,
@@ -77,6 +80,7 @@ impl LockedCommand<'_> {
             signals,
             signal_to,
             term: TermRecipients::default(),
+            leftovers: &mut leftovers,
             output,
         };
         let ExecOutcome { is_lost, proof } = supervisor.run(alarm).await;
@@ -90,7 +94,10 @@ impl LockedCommand<'_> {
         }
         let result = match (tree.failure(), tree.ended()) {
             (Some(error), _) => Err(ExecError::NotStarted(error)),
-            (None, end) => end.filter(|_| !is_lost && proof.is_some()).ok_or(ExecError::Lost),
+            (None, Some(end)) if !is_lost && proof.is_some() => {
+                leftovers.judge(end).ok_or(ExecError::CutShort)
+            }
+            (None, _) => Err(ExecError::Lost),
         };
         tree.dismiss();
         let kind = match (&result, at_least) {

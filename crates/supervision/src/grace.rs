@@ -6,8 +6,13 @@ use std::time::Duration;
 
 /// How long the kernel may take after KILL until the command's last process is gone, on a busy machine.
 const KILL_TAKES: Duration = Duration::from_millis(100);
+/// The time between TERM and KILL when another client may hold the lock already.
+pub(crate) const ENDED_GRACE_MAX: Duration = Duration::from_millis(500);
 /// The longest default grace.
-const GRACE_DEFAULT_MAX: Duration = Duration::from_secs(5);
+pub(crate) const GRACE_DEFAULT_MAX: Duration = Duration::from_secs(5);
+
+/// The limit on a lease's age, as messages name it.
+pub(crate) const HOLD_LIMIT: &str = "its hold limit, the policy's totalHoldMsMax";
 
 /// A TTL and a grace that fit together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +47,7 @@ pub enum InvalidSettings {
 impl GraceSettings {
     /// Checks a TTL and a grace against each other. The default grace is a quarter of the TTL, at most 5 s.
     pub fn new(ttl: Duration, grace: Option<Duration>) -> Result<Self, InvalidSettings> {
-        let settings = Self { ttl, grace: grace.unwrap_or_else(|| GRACE_DEFAULT_MAX.min(ttl / 4)) };
+        let settings = grace.map_or(Self::with_default_grace(ttl), |grace| Self { ttl, grace });
         // Renewals begin after a third of the TTL. Half of the TTL is reserved for them, so that one lost response doesn't stop
         // the command.
         let max = (ttl / 2).saturating_sub(settings.margin() + KILL_TAKES);
@@ -54,6 +59,11 @@ impl GraceSettings {
             return Err(InvalidSettings::GraceTooLong { grace: settings.grace, ttl, max });
         }
         Ok(settings)
+    }
+
+    /// For a lease that exists already, whatever its TTL.
+    pub(crate) fn with_default_grace(ttl: Duration) -> Self {
+        Self { ttl, grace: GRACE_DEFAULT_MAX.min(ttl / 4) }
     }
 
     /// The safety margin that is subtracted from each remaining time that the server reports, since the clocks of two

@@ -17,7 +17,9 @@ pub mod release;
 pub mod signals;
 
 mod environment;
+mod leftovers;
 mod messages;
+mod term;
 mod tree;
 
 pub use environment::Environment;

@@ -20,6 +20,9 @@ use tokio::signal::unix::{Signal as Stream, SignalKind, signal};
 /// The signals that ask a process to end.
 pub const ENDING: [Signal; 4] = [Signal::TERM, Signal::INT, Signal::HUP, Signal::QUIT];
 
+/// The signals that tell a wrapper to stop its work. HUP has a meaning that only the command knows.
+pub(crate) const STOPPING_WORK: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
+
 /// The signals that are caught.
 pub struct Signals {
     streams: Vec<(Signal, Stream)>,

@@ -15,13 +15,15 @@ mod launch;
 pub(crate) mod reaper;
 mod standby;
 mod systemd;
+mod term_sweep;
 mod terminal;
 mod tripwire;
 
 pub(crate) use channel::TreePurpose;
 pub use command_end::CommandEnd;
-pub(crate) use family::{KILL_MAX, is_sent, look_pause};
+pub(crate) use family::{KILL_MAX, look_pause};
 pub(crate) use reaper::{REPEAT_AFTER, REPEATS_MAX};
+pub(crate) use term_sweep::TermReach;
 
 use crate::environment::Environment;
 use crate::orphans::bury_ended;
@@ -31,7 +33,7 @@ use crate::signals::{Inherited, is_stopping};
 use channel::{LaunchOrder, ProcessGroup, ReaperChannel, ReaperOrder, ReaperReport};
 use children::Subreaper;
 use daemons::SortedProcesses;
-use family::{Family, Recipients};
+use family::{Family, Recipients, is_sent};
 use groups::KnownGroups;
 use kunci_process::{MachineDeadline, Moment, boot_now};
 use rustix::io::Errno;
@@ -42,6 +44,7 @@ use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixStream;
+use term_sweep::TermSweep;
 use terminal::LentTerminal;
 use tripwire::Tripwire;
 
@@ -82,6 +85,7 @@ pub(crate) struct Tree {
     /// `tee` in `exec kunci exec … > >(tee log)`. `None` for a hook, whose orphans couldn't be told from those of other hooks.
     heir: Option<(Subreaper, Vec<Pid>)>,
     stopped_by: Option<Signal>,
+    terms: TermSweep,
     killed: Option<KillCause>,
     /// The error number, if the command couldn't be executed.
     failure: Option<i32>,
@@ -141,6 +145,7 @@ impl Tree {
             ),
             heir,
             stopped_by: None,
+            terms: TermSweep::default(),
             killed: None,
             failure: None,
             has_descendants: true,
@@ -221,10 +226,7 @@ impl Tree {
     /// would have been the terminal's.
     pub(crate) fn share_terminal_signal(&mut self, signal: Signal) -> Vec<ProcessInfo> {
         if matches!(signal, Signal::INT | Signal::QUIT) {
-            // The signal may have ended parents already.
-            self.family.roles.note_unseen_processes();
-            self.family.roles.note_request_to_end();
-            self.channel.offer(ReaperOrder::Learn(self.family.roles.clone()));
+            self.note_signal_from_elsewhere();
         }
         let (own, command) = (proc::group_of(getpid()).unwrap_or_default(), Some(self.command()));
         let mut reached = self.work();
@@ -236,6 +238,39 @@ impl Tree {
         reached
     }
 
+    /// A signal that asks the work to end has reached its processes without our help, and may have ended parents already.
+    fn note_signal_from_elsewhere(&mut self) {
+        self.family.roles.note_unseen_processes();
+        self.family.roles.note_request_to_end();
+        self.channel.offer(ReaperOrder::Learn(self.family.roles.clone()));
+    }
+
+    /// Notes that this process has got TERM. [`Self::take_term`] says a moment later what to do about it.
+    pub(crate) fn note_term(&mut self) {
+        self.terms.note_at_wrapper(boot_now());
+    }
+
+    /// A TERM for this process or its reaper, once it is known whether the command has got it too.
+    pub(crate) fn take_term(&mut self) -> Option<TermReach> {
+        let reach = self.terms.take(boot_now())?;
+        if reach == TermReach::Everybody {
+            self.note_signal_from_elsewhere();
+        }
+        Some(reach)
+    }
+
+    /// Sends a signal to these of its processes, and then CONT, since a stopped process can't end before it continues.
+    pub(crate) fn signal_each(&mut self, processes: &[ProcessInfo], signal: Signal) -> Result<(), Errno> {
+        if processes.is_empty() {
+            return Ok(());
+        }
+        let mut sent = Ok(());
+        for process in processes {
+            sent = sent.and(is_sent(kill_process(process.id, signal)));
+        }
+        sent.and(self.signal(Signal::CONT))
+    }
+
     /// Whether another of its processes has made this one's group, within a session. `timeout` does that, and signals the group.
     pub(crate) fn is_led(&self, process: &ProcessInfo) -> bool {
         let own = proc::group_of(getpid()).unwrap_or_default();
@@ -245,6 +280,11 @@ impl Tree {
     /// The processes that are seen to run, except daemons. Parents come first.
     pub(crate) fn work(&self) -> Vec<ProcessInfo> {
         if self.is_followed() { self.family.find().0.work } else { Vec::new() }
+    }
+
+    /// The processes that look like daemons, and count as work because of a failure or a signal. Parents come first.
+    pub(crate) fn apparent_daemons(&self) -> Vec<ProcessInfo> {
+        if self.is_followed() { self.family.apparent_daemons() } else { Vec::new() }
     }
 
     /// The reaper learns of them too, because it has to kill the same processes if we are stopped.
@@ -307,13 +347,16 @@ impl Tree {
             .filter(|signal| !self.terminal.as_ref().is_some_and(|terminal| terminal.resolve_stop(*signal)))
     }
 
-    /// Returns when [`Self::look`] may find something new. May be dropped and called again.
+    /// Returns when [`Self::look`] or [`Self::take_term`] may find something new. May be dropped and called again.
     pub(crate) async fn changed(&self) {
         match self.killed {
             Some(KillCause::ReaperDied(at)) if self.is_followed() => {
                 tokio::time::sleep(look_pause(boot_now().since(at))).await;
             }
-            _ => self.channel.readable().await,
+            _ => match self.terms.due_at() {
+                Some(at) => drop(tokio::time::timeout(at.since(boot_now()), self.channel.readable()).await),
+                None => self.channel.readable().await,
+            },
         }
     }
 
@@ -355,6 +398,9 @@ impl Tree {
                 if self.purpose == TreePurpose::OnGain {
                     self.tripwire.disarm();
                 }
+            }
+            ReaperReport::Terminated { is_by_systemd } => {
+                self.terms.note_at_reaper(boot_now(), is_by_systemd);
             }
             ReaperReport::Interrupted => self.was_interrupted = true,
             ReaperReport::AllExited => self.has_descendants = false,

@@ -4,6 +4,7 @@
 
 use crate::cluster::target::Target;
 use crate::cluster::target::{TOKEN, TOKEN_FILE};
+use crate::exit::refusal::TOKEN_WITHHELD;
 use kunci_api::wire::lease_id_text;
 use kunci_client::HeldLock;
 use kunci_supervision::Environment;
@@ -24,14 +25,28 @@ pub(crate) const HELD: &str = "KUNCI_HELD";
 /// All variables that describe the lock.
 pub(crate) const OF_A_LOCK: [&str; 6] = [FENCING_TOKEN, GRANT_TOKEN, LEASE, RESOURCE, OWNER, HELD];
 
-/// The variables by which a command finds the cluster.
-pub(crate) fn of_cluster(target: &Target) -> Environment {
-    Environment { variables: target.variables().collect(), removed: vec![TOKEN, TOKEN_FILE] }
+/// Whether a command gets the user's access token.
+#[derive(Clone, Copy)]
+pub(crate) enum TokenSharing {
+    Passed,
+    Withheld,
 }
 
-/// The variables of every command: its lock, by the name `resource`, and the addresses of the cluster.
-pub(crate) fn of_lock(lock: &HeldLock, resource: &str, target: &Target) -> Environment {
-    let mut environment = of_cluster(target);
+/// The variables by which a command finds the cluster.
+pub(crate) fn of_cluster(target: &Target, sharing: TokenSharing) -> Environment {
+    let mut environment = Environment { variables: target.variables().collect(), removed: Vec::new() };
+    match sharing {
+        TokenSharing::Passed => environment.variables.extend(target.token_variable()),
+        TokenSharing::Withheld => {
+            environment.removed.extend([TOKEN, TOKEN_FILE]);
+            environment.variables.extend(target.has_access_token().then(|| (TOKEN_WITHHELD, "1".to_owned())));
+        }
+    }
+    environment
+}
+
+/// Adds the variables of a lock, by the name `resource`, to those [`of_cluster`].
+pub(crate) fn of_lock(mut environment: Environment, lock: &HeldLock, resource: &str) -> Environment {
     environment.set(FENCING_TOKEN, lock.token().to_string());
     environment.set(GRANT_TOKEN, lock.grant_token().to_string());
     environment.set(LEASE, lease_id_text(&lock.lease_id()));
@@ -43,17 +58,10 @@ pub(crate) fn of_lock(lock: &HeldLock, resource: &str, target: &Target) -> Envir
 }
 
 /// The variables of a command that runs without the lock on `resource`. It inherits no token of a lock around this process.
-pub(crate) fn without_lock(resource: &str, target: &Target) -> Environment {
-    let mut environment = of_cluster(target);
+pub(crate) fn without_lock(mut environment: Environment, resource: &str) -> Environment {
     environment.removed.extend([FENCING_TOKEN, GRANT_TOKEN, LEASE, OWNER]);
     environment.set(RESOURCE, resource);
     environment
-}
-
-/// Lets the command have the access token too.
-pub(crate) fn pass_access_token(environment: &mut Environment, target: &Target) {
-    environment.removed.clear();
-    environment.variables.extend(target.token_variable());
 }
 
 /// The fence epoch of the innermost lock on `resource` under which this process runs.

@@ -154,6 +154,11 @@ impl Target {
         quoted.collect::<Vec<_>>().join(" ")
     }
 
+    /// Whether an access token was named, in whatever way.
+    pub(crate) fn has_access_token(&self) -> bool {
+        self.security.has_access_token()
+    }
+
     /// The variable that names the file with the access token, if there is one.
     pub(crate) fn token_variable(&self) -> Option<(&'static str, String)> {
         self.security.token_variable()

@@ -3,7 +3,7 @@
 use crate::cluster::environment::OF_A_LOCK;
 use crate::cluster::target::ENDPOINTS;
 use crate::cluster::target::VARIABLES;
-use crate::exit::refusal::BEST_EFFORT_VARIABLE;
+use crate::exit::refusal::{BEST_EFFORT_VARIABLE, TOKEN_WITHHELD};
 use kunci_client::unstable::guard;
 use kunci_server::config::{FILE_VARIABLE, Setting, nearest};
 use kunci_supervision::parent::PARENT_VARIABLE;
@@ -19,7 +19,7 @@ pub(crate) fn names() -> impl Iterator<Item = String> {
 
 /// The variables that a user may set for some command of kunci, or read in a command under a lock.
 fn known() -> Vec<String> {
-    let others = [ENDPOINTS, FILE_VARIABLE, BEST_EFFORT_VARIABLE, guard::VARIABLE]
+    let others = [ENDPOINTS, FILE_VARIABLE, BEST_EFFORT_VARIABLE, TOKEN_WITHHELD, guard::VARIABLE]
         .into_iter()
         .chain(VARIABLES)
         .chain(OF_A_LOCK)

@@ -44,6 +44,10 @@ pub(crate) fn with_fix(code: Code, fact: &str) -> String {
             format!("{fact}; {BEST_EFFORT_FIX} --best-effort or {BEST_EFFORT_VARIABLE}=1")
         }
         _ if code == Code::Unauthenticated && fact.contains(TOKEN_NOT_IN_FORCE) => fact.to_owned(),
+        _ if code == Code::Unauthenticated && std::env::var_os(TOKEN_WITHHELD).is_some() => format!(
+            "{fact}; the `exec` or `elect` around this command keeps its access token to itself: give it \
+             --pass-access-token"
+        ),
         // The server's text may end in the same advice.
         Some(fix) if !fact.contains(fix) => format!("{fact}; {fix}"),
         _ => fact.to_owned(),
@@ -78,6 +82,8 @@ fn fix(code: Code) -> Option<&'static str> {
     })
 }
 
+/// The variable by which `exec` and `elect` tell their command that they have an access token, and don't pass it on.
+pub(crate) const TOKEN_WITHHELD: &str = "KUNCI_ACCESS_WITHHELD";
 /// The variable that stands for `--best-effort`.
 pub(crate) const BEST_EFFORT_VARIABLE: &str = "KUNCI_BEST_EFFORT";
 

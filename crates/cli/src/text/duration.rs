@@ -22,6 +22,10 @@ const LONGEST: Duration = Duration::from_secs(366 * 24 * 3600);
 
 /// Reads a duration with units from `ms` to `w`, in either case: `500ms`, `30s`, `1h30m`. A day has 24 hours.
 pub(crate) fn parse(text: &str) -> Result<Duration, InvalidDuration> {
+    parse_up_to(text, LONGEST)
+}
+
+fn parse_up_to(text: &str, longest: Duration) -> Result<Duration, InvalidDuration> {
     if text.parse::<f64>().is_ok() {
         return Err(InvalidDuration::NoUnit(text.to_owned()));
     }
@@ -30,7 +34,7 @@ pub(crate) fn parse(text: &str) -> Result<Duration, InvalidDuration> {
     let with_days = |_| lower.parse::<Span>()?.to_duration(SpanRelativeTo::days_are_24_hours());
     let found = lower.parse::<SignedDuration>().or_else(with_days).map_err(|_| malformed())?;
     match Duration::try_from(found) {
-        Ok(duration) if duration > LONGEST => Err(InvalidDuration::TooLong(text.to_owned())),
+        Ok(duration) if duration > longest => Err(InvalidDuration::TooLong(text.to_owned())),
         // Calls carry whole milliseconds; the rest would be lost.
         Ok(duration) if duration.subsec_nanos().is_multiple_of(1_000_000) => Ok(duration),
         _ => Err(malformed()),
@@ -48,9 +52,9 @@ pub(crate) fn parse_positive(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Reads how long to wait. Zero is refused: `--try` says that clearly.
+/// Reads how long to wait. Zero is refused: `--try` says that clearly. No wait is too long.
 pub(crate) fn parse_wait(text: &str) -> Result<Duration, String> {
-    match parse(text) {
+    match parse_up_to(text, Duration::MAX) {
         Ok(duration) if duration.is_zero() => {
             Err("a wait of 0 could mean two things: use --try to ask once, or leave \
             --wait out to wait as long as it takes"
@@ -129,6 +133,11 @@ mod tests {
     fn a_wait_of_nothing_is_refused_and_names_both_meanings() {
         let said = parse_wait("0s").unwrap_err();
         assert!(said.contains("--try") && said.contains("leave --wait out"), "{said}");
+    }
+
+    #[test]
+    fn a_wait_may_be_longer_than_any_other_duration() {
+        assert_eq!(parse_wait("3660d"), Ok(LONGEST * 10));
     }
 
     #[test]

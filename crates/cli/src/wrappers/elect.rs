@@ -11,12 +11,12 @@ mod interrupts;
 pub(crate) use args::ElectArgs;
 
 use crate::cluster::environment;
-use crate::cluster::target::Target;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use crate::text::names;
 use campaign::Campaign;
 use interrupts::Interrupts;
+use kunci_supervision::Environment;
 use kunci_supervision::elect::{HealthCheck, HookLeftovers, NotStopped, Shell, Sidecar, Standing};
 use kunci_supervision::grace::GraceSettings;
 use kunci_supervision::release::UnusedLock;
@@ -60,16 +60,19 @@ pub(crate) async fn run(args: &ElectArgs, output: &Output) -> Result<Exit, Failu
         leftovers: HookLeftovers::default(),
         output,
     };
-    let follower = environment::without_lock(&args.resource, &target);
+    let cluster = environment::of_cluster(&target, args.access_token.sharing());
+    let follower = environment::without_lock(cluster.clone(), &args.resource);
     let taking_part = async {
-        if args.stop_first
+        // Exiting wouldn't stop earlier work either, and a hook such as `kill $(cat pid)` fails whenever nothing runs.
+        if args.stop_first != Some(false)
             && let Err(NotStopped) = sidecar.stop_earlier_work(&follower).await
+            && args.stop_first == Some(true)
         {
             return Ok(Exit::Lost);
         }
         tokio::select! {
             biased;
-            ended = take_turns(&args.resource, &target, &campaign, &sidecar, &interrupts) => ended,
+            ended = take_turns(&args.resource, &cluster, &campaign, &sidecar, &interrupts) => ended,
             never = health.run(sidecar.shell, &follower, output) => match never {},
         }
     };
@@ -85,14 +88,14 @@ pub(crate) async fn run(args: &ElectArgs, output: &Output) -> Result<Exit, Failu
 
 async fn take_turns(
     resource: &str,
-    target: &Target,
+    cluster: &Environment,
     campaign: &Campaign<'_>,
     sidecar: &Sidecar<'_>,
     interrupts: &Interrupts,
 ) -> Result<Exit, Failure> {
     while let Some(won) = interrupts.obey_during(campaign.win()).await {
         let lock = UnusedLock::new(campaign.client.clone(), won?);
-        let environment = environment::of_lock(lock.held(), resource, target);
+        let environment = environment::of_lock(cluster.clone(), lock.held(), resource);
         if let Err(NotStopped) = sidecar.lead(lock, &environment, interrupts.until_asked()).await {
             return Ok(Exit::Lost);
         }

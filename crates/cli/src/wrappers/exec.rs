@@ -16,7 +16,7 @@ use crate::cluster::environment;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use crate::text::names;
-pub(crate) use help::{CODES, LONG_HELP};
+pub(crate) use help::AFTER_HELP;
 use kunci_api::wire::Code;
 use kunci_supervision::exec::{ExecError, LockedCommand};
 use kunci_supervision::grace::GraceSettings;
@@ -43,10 +43,8 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
         Err(NotTaken::Interrupted(signal)) => return Ok(Exit::Signal(signal.as_raw())),
         Err(NotTaken::Refused(failure)) => return refused(args, &locks, failure, output),
     };
-    let mut environment = environment::of_lock(lock.held(), args.lock.first(), &target);
-    if args.pass_access_token {
-        environment::pass_access_token(&mut environment, &target);
-    }
+    let cluster = environment::of_cluster(&target, args.access_token.sharing());
+    let mut environment = environment::of_lock(cluster, lock.held(), args.lock.first());
     if let Some(existing) = options {
         let options = fence_postgres::options(&existing, args.lock.first(), lock.held().token().get());
         environment.set(fence_postgres::VARIABLE, options);
@@ -57,7 +55,7 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
         .await
     {
         Ok(end) => Ok(end.into()),
-        Err(ExecError::Lost) => Ok(Exit::Lost),
+        Err(ExecError::Lost | ExecError::CutShort) => Ok(Exit::Lost),
         Err(ExecError::Interrupted(signal)) => Ok(Exit::Signal(signal.as_raw())),
         Err(ExecError::NotStarted(error)) => {
             Err(cannot_start(command, &error).and("the lock was given back"))

@@ -4,7 +4,7 @@ mod cells;
 mod file;
 
 use super::{cannot_start, warn_without_proc};
-use crate::cluster::environment;
+use crate::cluster::environment::{self, TokenSharing};
 use crate::cluster::trouble::explain_delay;
 use crate::exit::{Exit, Failure};
 use crate::flags::EndpointsArgs;
@@ -13,10 +13,10 @@ use crate::text::duration::parse;
 use clap::Args;
 use file::GuardFile;
 use kunci_client::unstable::wire::Calls;
+use kunci_supervision::guard::{self, GuardedEnd};
 use kunci_supervision::proc;
 use kunci_supervision::release::{self, WorkEnded};
 use kunci_supervision::signals::AllSignals;
-use kunci_supervision::{CommandEnd, guard};
 use kunci_types::SessionSecret;
 use std::ffi::OsString;
 use std::io;
@@ -34,21 +34,27 @@ and `kunci acquire` then take their locks in sessions. The guardian ends these s
 the program and all its descendants, including daemons, have exited. The guardian never renews a
 lease, so the locks of a paused program expire as usual.
 
+The guardian waits for the processes that the program leaves, and says so once. But if the program
+has exited with a lock, they get TERM and KILL before that lock expires, except for the daemons of a
+successful program. To learn of such a lock, the guardian needs the right `read` for all resources.
+Without an answer, it ends what a failed program has left after one second. A daemon that a failed
+program leaves gets TERM after 5s at the latest.
+
 Every signal that can be caught goes to the program alone, so that it can stop its own workers.
 After the program has exited, its remaining processes get any TERM, INT or QUIT that the program
-got, and all later signals. The guardian also waits for daemons, but signals them only if the
-program has failed or got Ctrl-C, and they weren't daemons when the guardian signalled it.
+got, and all later signals.
 
 The program's parent is a second process, lock-reaper. If either the guardian or the reaper gets
 KILL, the other kills the program and all its descendants, including daemons.
 If the guardian and its reaper get KILL at once, processes that the program started may run on.
 
-Under systemd the program gets the unit's sockets and watchdog. Set KillMode=mixed; for Type=notify
-or a watchdog also NotifyAccess=all. Leave KillMode out if the program sends MAINPID.
+Under systemd the program gets the unit's sockets and watchdog. For Type=notify or a watchdog, set
+NotifyAccess=all.
 
 The exit code is the program's, or 128 plus the signal that ended the program, even if the cluster
-can't be reached. 126 and 127 mean that the program couldn't be started. If a signal ends the wait
-for remaining processes, the locks aren't released, and the guardian exits with 76 instead of 0.";
+can't be reached. 126 and 127 mean that the program couldn't be started. The code is 76 instead of 0
+if the guardian had to end a process. It is also 76 if a signal ends the wait for daemons, and the
+locks then aren't released.";
 
 const NEEDS_LINUX: &str = "a guardian needs Linux: this system can't prove that all processes of a program have exited; \
     use `kunci exec`, or run the program without a guardian, so that its locks end by their TTL";
@@ -92,19 +98,17 @@ pub(crate) async fn run(args: &GuardArgs, output: &Output) -> Result<Exit, Failu
         .map_err(|error| Failure::usage(format!("read /proc/self/stat: {error}; a guardian needs /proc")))?;
     warn_without_proc(output);
     let file = args.file.as_deref().map(|path| GuardFile::create(path, &secret)).transpose()?;
-    let mut environment = environment::of_cluster(&target);
-    environment::pass_access_token(&mut environment, &target);
+    let environment = environment::of_cluster(&target, TokenSharing::Passed);
 
     let mut other_cells = Vec::new();
     let ran = tokio::select! {
         biased;
-        ran = guard::run(&args.command, &environment, &secret, &signals, output) => ran,
+        ran = guard::run(&args.command, &environment, &secret, &calls, &signals, output) => ran,
         never = cells::learn_addresses(&calls, &mut other_cells) => match never {},
     };
-    let (end, proof) = ran.map_err(|error| cannot_start(&args.command, &error))?;
-    let Some(proof) = proof else {
-        return Ok(if end == CommandEnd::Code(0) { Exit::Lost } else { end.into() });
-    };
+    let GuardedEnd { end, proof } = ran.map_err(|error| cannot_start(&args.command, &error))?;
+    let exit = end.map_or(Exit::Lost, Exit::from);
+    let Some(proof) = proof else { return Ok(exit) };
     let others = other_cells
         .iter()
         .filter_map(|cell| target.clone().at(&cell.join(",")).ok()?.calls(args.retry_timeout).ok());
@@ -119,7 +123,7 @@ pub(crate) async fn run(args: &GuardArgs, output: &Output) -> Result<Exit, Failu
         Ok(_) => file.into_iter().for_each(GuardFile::clear),
         Err(why) => output.message(&format!("end the program's sessions: {why}; its locks end by their TTL")),
     }
-    Ok(end.into())
+    Ok(exit)
 }
 
 fn draw_secret() -> io::Result<SessionSecret> {

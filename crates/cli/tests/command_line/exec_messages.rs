@@ -17,30 +17,22 @@ fn a_script_whose_interpreter_is_missing_is_reported_as_not_started() {
 }
 
 #[test]
-fn the_processes_that_a_successful_command_left_are_named_when_they_get_term() {
-    let fake = Fake::start();
-    let ran = run(&mut exec(&fake, "--grace 100ms", "sleep 600 & echo $!"));
-    assert!(ran.stderr.contains(&format!("that it left get TERM: {} (", ran.stdout.trim())), "{ran:?}");
-}
-
-#[test]
 #[cfg_attr(portable, ignore = "only a subreaper finds every daemon")]
 fn a_daemon_that_starts_after_a_handled_signal_is_named_and_runs_on() {
     let (fake, directory) = (Fake::start(), kunci_harness::tempdir());
     let script = "trap 'go=1' USR1; kill -USR1 $PPID; until [ $go ]; do sleep 0.01; done; \
          setsid sh -c 'echo $$ >> pids; exec sleep 600' >/dev/null 2>&1 & until [ -s pids ]; do sleep 0.01; done";
 
+    // Where /proc hides processes, the daemon can't be told from work that the signal has orphaned, and is waited for.
+    if std::fs::read_to_string("/proc/self/mounts").unwrap().contains("hidepid=") {
+        return;
+    }
+
     let ran = run(exec(&fake, "--signal-to command", script).current_dir(&directory));
 
-    // Where /proc hides processes, the daemon can't be told from work that the signal has orphaned.
-    let may_hide = std::fs::read_to_string("/proc/self/mounts").unwrap().contains("hidepid=");
     let daemon = pids(&directory.path().join("pids"), 1)[0];
-    if is_alive(daemon) {
-        signal(daemon, "KILL");
-        assert!(ran.stderr.contains(&format!("without the lock: {daemon} (")), "{ran:?}");
-    } else {
-        assert!(may_hide, "{ran:?}");
-    }
+    assert!(is_alive(daemon) && ran.stderr.contains(&format!("without the lock: {daemon} (")), "{ran:?}");
+    signal(daemon, "KILL");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use kunci_harness::fake::Fake;
 use kunci_harness::fake::commands::{exec, finish, is_alive, pids, signal, until};
+use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -78,7 +79,7 @@ fn when_the_wrapper_gets_kill_its_command_dies_too() {
 }
 
 #[test]
-fn what_the_command_leaves_behind_is_ended_before_the_lock_is_released() {
+fn after_term_what_the_command_leaves_behind_is_ended_before_the_lock_is_released() {
     let fake = Fake::start();
     let directory = kunci_harness::tempdir();
     let file = directory.path().join("pids");
@@ -90,6 +91,9 @@ fn what_the_command_leaves_behind_is_ended_before_the_lock_is_released() {
     let mut wrapper = exec(&fake, "--grace 300ms", &script).stdin(Stdio::piped()).spawn().unwrap();
     let left_behind = pids(&file, 2);
     drop(wrapper.stdin.take());
+    let mut said = BufReader::new(wrapper.stderr.as_mut().unwrap()).lines();
+    assert!(said.any(|line| line.unwrap().contains("waiting for the processes that it left")));
+    signal(wrapper.id(), "TERM");
     until("the lock is released", || {
         let is_free = fake.is_free();
         assert!(!is_free || !left_behind.iter().any(|pid| is_alive(*pid)), "released while one lives");

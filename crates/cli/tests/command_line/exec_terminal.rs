@@ -217,7 +217,7 @@ fn a_job_in_the_background_reads_the_terminal_once_it_is_in_the_foreground() {
 
 /// A shell under a lock may put its jobs into groups of their own; they still belong to the command.
 #[test]
-fn jobs_of_an_interactive_shell_under_a_lock_are_ended_with_it() {
+fn jobs_of_an_interactive_shell_under_a_lock_are_waited_for_until_ctrl_c() {
     let fake = Fake::start();
     let directory = kunci_harness::tempdir();
     let file = directory.path().join("pids");
@@ -231,6 +231,11 @@ fn jobs_of_an_interactive_shell_under_a_lock_are_ended_with_it() {
         std::thread::sleep(Duration::from_millis(1500));
     }
     session.press("exit\n");
+    let mut screen = String::new();
+    while !screen.contains(&format!("waiting for the processes that it left: {job}")) {
+        screen += &session.screen();
+    }
+    session.press("\x03");
     until("the lock is given back", || {
         let is_free = fake.is_free();
         assert!(!is_free || !is_alive(job), "given back while a job lives");
@@ -262,6 +267,30 @@ fn a_command_that_is_stopped_without_job_control_keeps_its_lock_and_hears_term()
     signal(session.leader.id(), "TERM");
     assert_eq!(finish(session.leader).code, Some(143));
     assert!(fake.is_free() && !is_alive(command));
+}
+
+#[test]
+#[cfg_attr(portable, ignore = "the command has the terminal")]
+fn ctrl_z_during_the_wait_for_what_the_command_left_stops_the_wrapper_too() {
+    let (fake, directory) = (Fake::start(), kunci_harness::tempdir());
+    let file = directory.path().join("pids");
+    let mut session = Session::shell(&fake);
+    session.press(&format!(
+        "$kunci exec --ttl 10m r -- sh -c '{PRINT_WRAPPER} >> {0}; sleep 600 & echo $! >> {0}'\n",
+        file.display()
+    ));
+    let both = pids(&file, 2);
+    let mut screen = String::new();
+    while !screen.contains("waiting for the processes that it left") {
+        screen += &session.screen();
+    }
+    session.press("\x1a");
+    until("both are stopped", || both.iter().all(|pid| state(*pid) == Some('T')));
+    session.press("fg\n");
+    until("both go on", || both.iter().all(|pid| state(*pid) == Some('S')));
+    session.press("\x03");
+    until("the lock is given back", || fake.is_free());
+    hang_up(session);
 }
 
 #[test]
@@ -332,14 +361,14 @@ fn ctrl_c_reaches_a_command_under_timeout() {
 #[test]
 #[cfg_attr(portable, ignore = "only a subreaper finds every daemon")]
 fn ctrl_c_at_a_runner_ends_its_task_in_another_session_whatever_the_exit_code() {
-    for code in [0, 1] {
+    for (code, expected) in [(0, 76), (1, 1)] {
         let (fake, directory) = (Fake::start(), kunci_harness::tempdir());
         let file = directory.path().join("pids");
         let script = format!("trap 'exit {code}' INT; setsid sh -c '{}' & wait", sleeper(&file, "600"));
         let mut session = Session::start(&fake, "5m", &script);
         let task = pids(&file, 1)[0];
         session.press("\x03");
-        assert_eq!((finish(session.leader).code, is_alive(task)), (Some(code), false));
+        assert_eq!((finish(session.leader).code, is_alive(task)), (Some(expected), false));
     }
 }
 

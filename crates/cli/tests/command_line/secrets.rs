@@ -33,6 +33,20 @@ fn the_command_learns_of_the_access_token_file_only_when_asked() {
 }
 
 #[test]
+fn an_inner_kunci_names_the_flag_that_would_have_given_it_the_access_token() {
+    let cluster = kunci_harness::Cluster::of(1).unformed();
+    cluster.done("cluster init --admin-token-file admin.token");
+    let token = fs::read_to_string(cluster.directory().join("admin.token")).unwrap();
+    for (options, code) in [("", 1), ("--pass-access-token", 0)] {
+        let mut command = cluster.command(&format!("exec outer {options} --"));
+        command.args([kunci_harness::program(), "status", "inner"]).env("KUNCI_ACCESS_TOKEN", token.trim());
+        let ran = run(&mut command);
+        let names_flag = ran.stderr.contains("keeps its access token to itself: give it --pass-access-token");
+        assert_eq!((ran.code, names_flag), (Some(code), code == 1), "{ran:?}");
+    }
+}
+
+#[test]
 fn exec_leaves_no_core_and_its_command_keeps_the_limit() {
     let soft_and_hard = |limits: &str| -> Vec<String> {
         let line = limits.lines().find_map(|line| line.strip_prefix("Max core file size")).unwrap();

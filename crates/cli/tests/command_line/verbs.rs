@@ -150,5 +150,5 @@ fn help_lists_the_exit_codes() {
     let acquire = run(&mut kunci(&fake, "acquire --help"));
     assert!(acquire.code == Some(0) && acquire.stdout.contains("3  outcome unknown"), "{acquire:?}");
     let exec = run(&mut kunci(&fake, "exec --help"));
-    assert!(exec.stdout.contains("76  the lock was lost") && exec.stdout.contains("What can't be promised"));
+    assert!(exec.stdout.contains("76  the lock was lost") && exec.stdout.contains("docs/command-line.md"));
 }

@@ -15,6 +15,8 @@ fn elect_with(server: &Server, directory: &Path, options: &[&str]) -> Child {
     let mut command = kunci("elect r");
     // No lease expires while a test waits for its release.
     command.args((!options.contains(&"--ttl")).then_some("--ttl=10m"));
+    // These tests take a run of `--on-loss` for the end of a leadership.
+    command.args(options.contains(&"--on-loss").then_some("--stop-first=false"));
     command.args(server.option("native")).args(options);
     command.current_dir(directory).process_group(0).spawn().unwrap()
 }
@@ -194,6 +196,24 @@ fn stop_first_runs_on_loss_without_the_cluster_and_ends_if_that_fails() {
     command.arg("echo $KUNCI_RESOURCE ${KUNCI_FENCING_TOKEN-none}; false").env("KUNCI_FENCING_TOKEN", "7");
     let ran = finish(command.spawn().unwrap());
     assert_eq!((ran.code, ran.stdout.as_str()), (Some(76), "r none\n"), "{ran:?}");
+}
+
+#[test]
+fn by_default_on_loss_runs_before_the_first_campaign_and_may_fail() {
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
+    for (hooks, expected) in
+        [(["echo 2 >> a", "echo 1 >> a"], "a"), (["echo 2 >> b", "echo 1 >> b; false"], "b")]
+    {
+        let mut command = kunci(&format!("elect {expected}"));
+        command.args(server.option("native")).args(["--on-gain", hooks[0], "--on-loss", hooks[1]]);
+        let sidecar = command.current_dir(&directory).spawn().unwrap();
+        until("it has led", || {
+            std::fs::read_to_string(directory.path().join(expected)).is_ok_and(|runs| runs.contains('2'))
+        });
+        assert_eq!(pids(&directory.path().join(expected), 2), [1, 2]);
+        signal(sidecar.id(), "TERM");
+        finish(sidecar);
+    }
 }
 
 #[test]

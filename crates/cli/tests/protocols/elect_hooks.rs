@@ -17,7 +17,7 @@ impl HookedSidecar {
     fn start(server: &Server, on_gain: &str, on_loss: &str) -> Self {
         let (mut command, directory) = (Command::new("env"), kunci_harness::tempdir());
         command.args(["--default-signal", "--ignore-signal=HUP", kunci_harness::program()]);
-        command.args(["elect", "r", "--ttl=1h", "--grace=10m"]);
+        command.args(["elect", "r", "--ttl=1h", "--grace=10m", "--stop-first=false"]);
         command.args(server.option("native")).args(["--on-gain", on_gain, "--on-loss", on_loss]);
         // Only a leader's health check gets the token, and only after the end of `--on-gain`.
         let check = "[ -z $KUNCI_FENCING_TOKEN ] || echo $$ >> checks";
@@ -93,7 +93,7 @@ fn after_a_failed_on_loss_the_sidecar_does_not_wait_for_the_service() {
 #[test]
 fn on_loss_gets_a_new_process_if_the_one_that_waited_was_killed() {
     let (server, directory) = (Server::start(), kunci_harness::tempdir());
-    let mut command = kunci("elect r");
+    let mut command = kunci("elect r --stop-first=false");
     command.args(server.option("native")).args([
         "--on-gain",
         "echo $$ >> gains",

@@ -29,22 +29,57 @@ fn the_lock_of_a_script_is_free_when_it_exits_and_its_code_is_passed_on() {
 }
 
 #[test]
-fn a_lock_stays_while_a_daemon_of_the_program_lives() {
+fn a_lock_stays_while_a_child_of_the_program_lives() {
     let (server, directory) = (Server::start(), kunci_harness::tempdir());
-    let script = format!(
-        "{HOLD}; setsid sh -c 'echo $PPID >> $PIDS; echo $$ >> $PIDS; exec sleep 600' >/dev/null 2>&1 & wait"
-    );
+    let script = format!("{HOLD}; echo $$ >> $PIDS; sleep 600 >/dev/null 2>&1 & echo $! >> $PIDS");
     let mut guardian = guard(&server, directory.path(), "", &script).spawn().unwrap();
-    let [program, daemon] = pids(&directory.path().join("pids"), 2)[..] else { panic!("two processes") };
+    let [program, child] = pids(&directory.path().join("pids"), 2)[..] else { panic!("two processes") };
 
-    signal(program, "KILL");
-    until("the program is dead", || !is_alive(program));
-    assert_eq!(server.ask("native", "acquire r --wait 1s").code, Some(1));
-    assert!(guardian.try_wait().unwrap().is_none());
+    until("the program has exited", || !is_alive(program));
+    assert_eq!(server.ask("native", "acquire r --wait 2s").code, Some(1));
+    assert!(guardian.try_wait().unwrap().is_none() && is_alive(child));
 
-    signal(daemon, "KILL");
-    assert_eq!(finish(guardian).code, Some(137));
+    signal(child, "KILL");
+    assert_eq!(finish(guardian).code, Some(0));
     assert!(server.is_free("r"));
+}
+
+/// A child that ignores TERM, and writes its id to `$PIDS`.
+const DEAF_CHILD: &str = "(trap '' TERM; exec sleep 600) >/dev/null 2>&1 & echo $! >> $PIDS";
+
+#[test]
+fn the_child_of_a_program_that_has_left_its_lock_is_ended_before_the_lock_expires() {
+    for (end, code) in [("kill -KILL $$", 137), ("exit 0", 76)] {
+        let (server, directory) = (Server::start(), kunci_harness::tempdir());
+        let script = format!("$K acquire r --ttl 8s >/dev/null; {DEAF_CHILD}; {end}");
+        let guardian = guard(&server, directory.path(), "", &script).spawn().unwrap();
+        let child = pids(&directory.path().join("pids"), 1)[0];
+
+        let ran = finish(guardian);
+
+        assert_eq!((ran.code, is_alive(child), server.is_free("r")), (Some(code), false, true), "{ran:?}");
+        assert!(ran.stderr.contains("nobody renews the program's locks"), "{ran:?}");
+    }
+}
+
+#[test]
+fn a_child_that_renews_its_own_lock_outlives_the_program() {
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
+    let work = "$K exec r --ttl 8s -- sh -c 'echo $$ >> $PIDS; sleep 10; echo whole'";
+    let script = format!("{work} & until [ -s $PIDS ]; do sleep 0.01; done");
+
+    let ran = run(&mut guard(&server, directory.path(), "", &script));
+
+    assert_eq!((ran.code, ran.stdout.as_str()), (Some(0), "whole\n"), "{ran:?}");
+}
+
+#[test]
+fn without_an_answer_of_the_cluster_the_child_of_a_failed_program_is_ended() {
+    let directory = kunci_harness::tempdir();
+    let mut command = kunci("guard --endpoints 127.0.0.1:1 --retry-timeout 0s -- sh -c");
+    let ran = run(command.arg(format!("{DEAF_CHILD}; exit 3")).env("PIDS", directory.path().join("pids")));
+    let child = pids(&directory.path().join("pids"), 1)[0];
+    assert_eq!((ran.code, is_alive(child)), (Some(3), false), "{ran:?}");
 }
 
 #[test]

@@ -9,6 +9,8 @@ mod elect;
 mod elect_hooks;
 #[cfg(not(portable))]
 mod guard;
+mod hold_limit;
+mod leftovers;
 mod test_server;
 mod waiting;
 mod wrappers;

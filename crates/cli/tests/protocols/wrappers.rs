@@ -7,12 +7,13 @@ use std::process::{Child, Command};
 use tempfile::TempDir;
 
 /// The lock is shared, so that the lease of a killed wrapper keeps nobody waiting.
-const WRAPPERS: &[&str] = if cfg!(portable) { &["exec r --shared"] } else { &["exec r --shared", "guard"] };
+pub(crate) const WRAPPERS: &[&str] =
+    if cfg!(portable) { &["exec r --shared"] } else { &["exec r --shared", "guard"] };
 
 /// A wrapper without a terminal, which leads its process group. Its bash script runs in a directory of its own.
-struct Wrapped {
-    process: Child,
-    directory: TempDir,
+pub(crate) struct Wrapped {
+    pub(crate) process: Child,
+    pub(crate) directory: TempDir,
 }
 
 fn wrap(server: &Server, wrapper: &str, words: &[&str]) -> Command {
@@ -27,20 +28,20 @@ fn wrap(server: &Server, wrapper: &str, words: &[&str]) -> Command {
 }
 
 impl Wrapped {
-    fn start(server: &Server, wrapper: &str, script: &str) -> Self {
+    pub(crate) fn start(server: &Server, wrapper: &str, script: &str) -> Self {
         let directory = kunci_harness::tempdir();
         let mut command = wrap(server, wrapper, &["bash", "-c", script]);
         Self { process: command.current_dir(&directory).spawn().unwrap(), directory }
     }
 
     /// The numbers in a file, once there are `count`.
-    fn numbers(&self, file: &str, count: usize) -> Vec<u32> {
+    pub(crate) fn numbers(&self, file: &str, count: usize) -> Vec<u32> {
         pids(&self.directory.path().join(file), count)
     }
 }
 
 /// A process that writes its id to `pids`.
-const SLEEPER: &str = "sh -c 'echo $$ >> pids; exec sleep 600' >/dev/null 2>&1";
+pub(crate) const SLEEPER: &str = "sh -c 'echo $$ >> pids; exec sleep 600' >/dev/null 2>&1";
 
 fn until_dead(what: &str, processes: &[u32]) {
     until(what, || !processes.iter().any(|pid| is_alive(*pid)));
@@ -151,7 +152,7 @@ fn setsid_without_a_terminal_runs_its_job_as_the_command() {
 #[test]
 fn a_signal_that_kills_the_command_leaves_no_child_in_another_session_without_the_lock() {
     let server = Server::start();
-    for wrapper in ["exec r", "exec r --signal-to command"] {
+    for wrapper in ["exec r --grace 100ms", "exec r --grace 100ms --signal-to command"] {
         let wrapped = Wrapped::start(&server, wrapper, &format!("setsid {SLEEPER} & wait"));
         let child = wrapped.numbers("pids", 1)[0];
         signal(wrapped.process.id(), "USR1");
@@ -168,7 +169,7 @@ fn a_process_in_another_session_is_a_named_daemon_only_after_a_success() {
         [("exit 0", 0), ("exit 1", 1), ("exit 124", 124), ("kill -KILL $$", 137), ("exit 137", 137)]
     {
         let script = format!("setsid {SLEEPER} & until [ -s pids ]; do sleep 0.01; done; {end}");
-        let wrapped = Wrapped::start(&server, "exec r", &script);
+        let wrapped = Wrapped::start(&server, "exec r --grace 100ms", &script);
         let (task, is_daemon) = (wrapped.numbers("pids", 1)[0], code == 0);
         let ran = finish(wrapped.process);
         assert_eq!((ran.code, is_alive(task), server.is_free("r")), (Some(code), is_daemon, true), "{ran:?}");
@@ -196,16 +197,6 @@ fn a_reaper_that_can_open_no_file_kills_every_descendant() {
     wrapped.process.kill().unwrap();
     until_dead("all are dead", &all);
     finish(wrapped.process);
-}
-
-#[test]
-fn a_process_that_finishes_the_output_of_a_successful_command_is_waited_for() {
-    let ran = run(&mut wrap(
-        &Server::start(),
-        "exec r --ttl 1h --grace 10m",
-        &["bash", "-c", "echo output > >(sleep 0.5; cat)"],
-    ));
-    assert_eq!((ran.code, ran.stdout.as_str()), (Some(0), "output\n"), "{ran:?}");
 }
 
 /// After TERM it makes the file `stop`, prints its worker's exit code, and leaves two processes behind. The worker exits with 7 once
@@ -266,6 +257,52 @@ fn the_work_of_a_tool_that_dies_or_passes_term_on_gets_term_once() {
         pids(&directory.path().join("pids"), 1);
         signal(process.id(), "TERM");
         assert_eq!(finish(process).stdout, "1", "{line}");
+    }
+}
+
+/// Every process that a wrapper has started, parents first.
+fn descendants(wrapper: &Child) -> Vec<u32> {
+    let found = kunci_supervision::proc::descendants(rustix::process::Pid::from_child(wrapper), &[]).unwrap();
+    found.iter().map(|process| process.id.as_raw_pid().cast_unsigned()).collect()
+}
+
+/// Prints how many TERMs it has got within a second after the first.
+const COUNTER: &str = r#"exec perl -e '$SIG{TERM} = sub { $terms++ }; open(PIDS, ">pids"); print PIDS "$$\n"; close(PIDS);
+    select(undef, undef, undef, 0.01) until $terms; select(undef, undef, undef, 0.01) for 1..100; print $terms'"#;
+
+/// systemd's default `KillMode` does this. The wrapper is stopped meanwhile, so that a slow test is still one sweep for it.
+#[test]
+fn term_to_all_processes_at_once_reaches_the_command_once() {
+    let server = Server::start();
+    for wrapper in WRAPPERS {
+        let wrapped = Wrapped::start(&server, wrapper, COUNTER);
+        wrapped.numbers("pids", 1);
+        let [reaper, command] = descendants(&wrapped.process)[..] else { panic!("two processes") };
+        signal(wrapped.process.id(), "STOP");
+        signal(wrapped.process.id(), "TERM");
+        signal(reaper, "TERM");
+        until("the reaper has handled its signal", || {
+            let status = std::fs::read_to_string(format!("/proc/{reaper}/status")).unwrap();
+            status.contains("ShdPnd:\t0000000000000000") && status.contains("State:\tS")
+        });
+        signal(command, "TERM");
+        signal(wrapped.process.id(), "CONT");
+
+        let ran = finish(wrapped.process);
+        assert_eq!((ran.code, ran.stdout.as_str()), (Some(0), "1"), "{wrapper}: {ran:?}");
+    }
+}
+
+/// `kill $(pidof kunci)` does this.
+#[test]
+fn term_to_only_the_wrapper_and_its_reaper_is_not_lost() {
+    let server = Server::start();
+    for wrapper in WRAPPERS {
+        let wrapped = Wrapped::start(&server, wrapper, &format!("exec {SLEEPER}"));
+        wrapped.numbers("pids", 1);
+        let both = [wrapped.process.id(), descendants(&wrapped.process)[0]];
+        run(Command::new("sh").args(["-c", "kill $0 $1"]).args(both.map(|id| id.to_string())));
+        assert_eq!(finish(wrapped.process).code, Some(143), "{wrapper}");
     }
 }
 

@@ -3,10 +3,10 @@
 //! Every query reads the clock, because after a pause of the process a request may be served before any timer fires. A
 //! candidate that has stepped down never leads again under the same lease.
 
-use crate::grace::GraceSettings;
+use crate::grace::{GraceSettings, HOLD_LIMIT};
 use crate::release::LockInUse;
 use kunci_api::wire::ListedBody;
-use kunci_client::{HeldLock, InDoubt};
+use kunci_client::{HeldLock, InDoubt, Loss};
 use kunci_process::{Alarm, Moment, boot_now};
 use kunci_types::ResourceName;
 use serde::Serialize;
@@ -156,16 +156,20 @@ impl Standing {
         while let (now, Some(left_ms)) = (boot_now(), self.now().remaining_ms) {
             tokio::select! {
                 biased;
-                loss = lock.lost() => return loss.to_string(),
+                loss = lock.lost() => return describe(loss),
                 () = alarm.ring_at(now.plus(Duration::from_millis(left_ms.max(1)))) => {}
             }
         }
         match lock.check() {
-            Err(InDoubt::Lost(loss)) => loss.to_string(),
-            _ if lock.is_final() => "the lock was held nearly as long as the policy allows".to_owned(),
+            Err(InDoubt::Lost(loss)) => describe(loss),
+            _ if lock.is_final() => describe(Loss::HoldLimit),
             _ => "no renewal got through, and the lease's end is near".to_owned(),
         }
     }
+}
+
+fn describe(loss: Loss) -> String {
+    if loss == Loss::HoldLimit { format!("the lock has reached {HOLD_LIMIT}") } else { loss.to_string() }
 }
 
 #[cfg(test)]

@@ -3,12 +3,8 @@
 //! It does no I/O: the caller passes in the time and the state of the lock.
 
 use super::lock::LockFacts;
-use crate::grace::{GraceSettings, kill_at};
+use crate::grace::{ENDED_GRACE_MAX, GraceSettings, kill_at};
 use kunci_process::Moment;
-use std::time::Duration;
-
-/// The time between TERM and KILL after the server has ended the lease: another client may already hold the lock.
-const ENDED_GRACE_MAX: Duration = Duration::from_millis(500);
 
 /// Why the command is stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -112,6 +108,7 @@ impl CommandKeeper {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
 
     /// A command under a lease of 30 s whose deadline is at 29.68 s, in virtual time.
     struct Fixture {

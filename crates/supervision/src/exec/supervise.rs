@@ -2,16 +2,17 @@
 
 use super::keeper::{CommandKeeper, KeeperStep, StopReason};
 use super::lock::{ExecLock, LockFacts, RenewalNotice};
-use super::term::TermRecipients;
-use crate::grace::{GraceSettings, reaper_kills_at};
+use crate::grace::{GraceSettings, HOLD_LIMIT, reaper_kills_at};
+use crate::leftovers::Leftovers;
 use crate::messages::Messages;
 use crate::proc::{self, ProcessInfo};
-use crate::signals::{AllSignals, Caught, ENDING, SignalOrigin};
-use crate::tree::{CommandEnd, KILL_MAX, KillCause, ProcessesEnded, Tree, is_sent, look_pause};
+use crate::signals::{AllSignals, Caught, ENDING, SignalOrigin, is_stopping};
+use crate::term::TermRecipients;
+use crate::tree::{CommandEnd, KILL_MAX, KillCause, ProcessesEnded, TermReach, Tree, look_pause};
 use clap::ValueEnum;
 use kunci_process::{Alarm, Moment, boot_now};
 use rustix::io::Errno;
-use rustix::process::{Signal, getpid, kill_process};
+use rustix::process::{Signal, getpid};
 
 /// How many unread signals are handled before the command's end, so that a flood of them stops nothing.
 const ARRIVED_MAX: usize = 64;
@@ -28,7 +29,7 @@ pub enum SignalTo {
 }
 
 /// The command and all that is needed to supervise it.
-pub(super) struct Supervisor<'a> {
+pub(super) struct Supervisor<'a, 'b> {
     /// The command.
     pub(super) tree: &'a mut Tree,
     /// When to stop it.
@@ -43,6 +44,8 @@ pub(super) struct Supervisor<'a> {
     pub(super) signal_to: SignalTo,
     /// Which processes have been asked to stop.
     pub(super) term: TermRecipients,
+    /// What outlives the command.
+    pub(super) leftovers: &'a mut Leftovers<'b>,
     /// Where messages go.
     pub(super) output: &'a dyn Messages,
 }
@@ -60,19 +63,25 @@ pub(super) struct ExecOutcome {
 struct ExecProgress {
     lost: Option<StopReason>,
     killed_at: Option<Moment>,
-    ended_at: Option<Moment>,
+    /// Since when the processes that the command left are being stopped.
+    stopping_since: Option<Moment>,
     /// When the latest TERM was sent.
     terminated_at: Option<Moment>,
     /// When the last of the processes that the command left got TERM.
     leftovers_since: Option<Moment>,
     was_asked_to_end: bool,
+    /// INT or QUIT came while the command ran. It has stopped the run unless the command succeeds.
+    was_interrupted: bool,
+    /// The user no longer wants to wait for processes that survive KILL.
+    gives_up: bool,
+    was_hold_limit_reported: bool,
     /// This process was continued. The command is continued too if the lock is still held.
     goes_on: bool,
     was_out_of_reach_reported: bool,
     were_survivors_reported: bool,
 }
 
-impl Supervisor<'_> {
+impl Supervisor<'_, '_> {
     /// Supervises the command and its lock until no process of the command runs.
     pub(super) async fn run(mut self, mut alarm: Alarm) -> ExecOutcome {
         let mut progress = ExecProgress::default();
@@ -83,19 +92,20 @@ impl Supervisor<'_> {
                 continue;
             }
             self.warn_of_other_rights(&mut progress);
-            if self.tree.ended().is_some() && progress.ended_at.is_none() {
-                progress.ended_at = Some(boot_now());
-                // Ctrl-C may have ended the command before this process has read its own signal.
+            if self.tree.ended().is_some() {
+                // Ctrl-C may have ended the command, or what it left, before this process has read its own signal.
                 for caught in self.signals.arrived().take(ARRIVED_MAX).collect::<Vec<_>>() {
                     self.handle(caught, &mut progress);
                 }
             }
+            self.act_on_term(&mut progress);
             let now = boot_now();
             let facts = self.lock.facts();
             if let Some(outcome) = self.note_end(&mut progress, &facts, now) {
                 return outcome;
             }
             self.tree.set_deadline(reaper_kills_at(facts.deadline));
+            self.warn_of_hold_limit(&facts, &mut progress);
             let wake = match self.keeper.next(now, &facts) {
                 KeeperStep::Wait(until) => self.see_to_the_end(&mut progress, now).min(until),
                 step => {
@@ -108,12 +118,7 @@ impl Supervisor<'_> {
             }
             tokio::select! {
                 biased;
-                caught = self.signals.next() => {
-                    if progress.were_survivors_reported && ENDING.contains(&caught.signal) {
-                        return ExecOutcome { is_lost: progress.lost.is_some(), proof: None };
-                    }
-                    self.handle(caught, &mut progress);
-                }
+                caught = self.signals.next() => self.handle(caught, &mut progress),
                 () = self.tree.changed() => {}
                 news = self.lock.changed() => if let Some(news) = news {
                     self.talk_about(news);
@@ -123,19 +128,39 @@ impl Supervisor<'_> {
         }
     }
 
-    fn handle(&mut self, Caught { signal, origin }: Caught, progress: &mut ExecProgress) {
-        progress.was_asked_to_end |= matches!(signal, Signal::TERM | Signal::INT | Signal::QUIT);
+    fn handle(&mut self, Caught { signal, origin, .. }: Caught, progress: &mut ExecProgress) {
+        if origin != SignalOrigin::Own {
+            progress.gives_up |= progress.were_survivors_reported && ENDING.contains(&signal);
+            self.leftovers.note_signal(self.tree, signal);
+        }
+        if matches!(signal, Signal::INT | Signal::QUIT) {
+            progress.was_interrupted = true;
+            progress.was_asked_to_end |= self.leftovers.are_awaited();
+        }
         match (signal, origin) {
             // The loop first asks the keeper whether the lock is still held after the pause.
             (Signal::CONT, _) => progress.goes_on = true,
+            (Signal::TERM, _) => self.tree.note_term(),
             (_, SignalOrigin::Outside) => self.pass_on(signal, progress),
             (_, SignalOrigin::Terminal) => {
                 let reached = self.tree.share_terminal_signal(signal);
                 if matches!(signal, Signal::INT | Signal::QUIT) {
                     self.term.note_interrupt(signal, &reached);
+                } else if is_stopping(signal) && self.leftovers.are_awaited() {
+                    self.suspend(signal);
                 }
             }
             (_, SignalOrigin::Own) => {}
+        }
+    }
+
+    /// Passes a TERM on, unless the command's processes have got it themselves.
+    fn act_on_term(&mut self, progress: &mut ExecProgress) {
+        let Some(reach) = self.tree.take_term() else { return };
+        progress.was_asked_to_end = true;
+        match reach {
+            TermReach::Wrapper => self.pass_on(Signal::TERM, progress),
+            TermReach::Everybody => self.term.note_term(self.tree.work().iter().map(|process| process.id)),
         }
     }
 
@@ -155,7 +180,7 @@ impl Supervisor<'_> {
             let why = progress.lost.insert(StopReason::Paused);
             self.output.write(&describe(why, self.lock.resources()));
         }
-        if proof.is_none() {
+        if proof.is_none() && !progress.gives_up {
             progress.killed_at.filter(|killed_at| now.since(*killed_at) > KILL_MAX)?;
             // Without /proc, what a successful command has left may be a daemon, which would never end.
             let may_be_daemon = self.tree.ended() == Some(CommandEnd::Code(0)) && proc::check_list().is_err();
@@ -198,28 +223,39 @@ impl Supervisor<'_> {
         progress.lost = Some(why);
     }
 
-    /// Passes TERM on to new orphans, and ends the processes that the command left behind. Returns when to look again.
+    /// Passes TERM on to new orphans, and waits for what the command left, or ends it after a stop. Returns when to look again.
     fn see_to_the_end(&mut self, progress: &mut ExecProgress, now: Moment) -> Moment {
         let is_grace_over = |since: &Moment| now.since(*since) >= self.settings.grace();
         if progress.killed_at.is_none() && progress.leftovers_since.as_ref().is_some_and(is_grace_over) {
             progress.killed_at = Some(now);
+            self.leftovers.note_all_are_ended();
             let left = self.tree.describe_left();
             self.output.write(&format!(
                 "the --grace is over, so the processes that the command left get KILL: {left}"
             ));
         }
-        let sent = match progress.ended_at {
+        let mut pause = self.settings.reaper_update_interval();
+        let has_failed = self.tree.ended() != Some(CommandEnd::Code(0));
+        let is_stopped =
+            progress.lost.is_some() || progress.was_asked_to_end || progress.was_interrupted && has_failed;
+        let sent = match self.tree.ended() {
             _ if progress.killed_at.is_some() => self.tree.signal(Signal::KILL),
-            Some(ended_at) => self.terminate_leftovers(progress, ended_at, now),
             None => self.terminate_orphans(),
+            Some(_) if is_stopped => self.terminate_leftovers(progress, now),
+            Some(_) => {
+                pause = pause.min(self.leftovers.wait(self.tree, now));
+                if has_failed || progress.was_interrupted {
+                    self.leftovers.end_daemons(self.tree, now);
+                }
+                Ok(())
+            }
         };
         self.warn(sent, progress);
         // The system tells us only of the end of the command and of its last descendant.
         let waiting_since = progress.terminated_at.filter(|_| self.term.is_any_waiting());
         let ending_since =
-            progress.killed_at.or(progress.leftovers_since).or(progress.ended_at).or(waiting_since);
-        let interval = self.settings.reaper_update_interval();
-        now.plus(ending_since.map_or(interval, |since| look_pause(now.since(since)).min(interval)))
+            progress.killed_at.or(progress.leftovers_since).or(progress.stopping_since).or(waiting_since);
+        now.plus(ending_since.map_or(pause, |since| look_pause(now.since(since)).min(pause)))
     }
 
     /// While the command runs, gives the latest TERM to the processes whose parents have ended since.
@@ -232,22 +268,13 @@ impl Supervisor<'_> {
         self.terminate(&due)
     }
 
-    /// After the command's end, gives TERM to what it left. A process that may be finishing already has one grace for that first.
-    fn terminate_leftovers(
-        &mut self,
-        progress: &mut ExecProgress,
-        ended_at: Moment,
-        now: Moment,
-    ) -> Result<(), Errno> {
-        let has_succeeded = self.tree.ended() == Some(CommandEnd::Code(0));
-        let has_time = now.since(ended_at) < self.settings.grace();
-        // After a success, what is left may be finishing the job's output, as `gzip` does in `tee >(gzip >file)`.
-        if has_time && has_succeeded && progress.lost.is_none() && !progress.was_asked_to_end {
-            return Ok(());
-        }
+    /// After a stop, gives TERM to what the command left. A process that may be finishing already has one grace for that first.
+    fn terminate_leftovers(&mut self, progress: &mut ExecProgress, now: Moment) -> Result<(), Errno> {
+        let has_time = now.since(*progress.stopping_since.get_or_insert(now)) < self.settings.grace();
         let Some(work) = self.tree.work_before_term() else {
             let is_first = progress.leftovers_since.is_none();
             progress.leftovers_since.get_or_insert(now);
+            self.leftovers.note_all_are_ended();
             return if is_first { self.send_to_all(Signal::TERM) } else { Ok(()) };
         };
         let due = self.term.next(&work, |term, orphan| {
@@ -255,11 +282,6 @@ impl Supervisor<'_> {
         });
         if self.term.has_reached_all_orphans(&work) {
             progress.leftovers_since.get_or_insert(now);
-        }
-        if has_succeeded && !due.is_empty() {
-            let left = proc::describe(&due);
-            self.output
-                .write(&format!("the command has exited, so the processes that it left get TERM: {left}"));
         }
         self.terminate(&due)
     }
@@ -294,14 +316,8 @@ impl Supervisor<'_> {
     }
 
     fn terminate(&mut self, processes: &[ProcessInfo]) -> Result<(), Errno> {
-        if processes.is_empty() {
-            return Ok(());
-        }
-        let mut sent = Ok(());
-        for process in processes {
-            sent = sent.and(is_sent(kill_process(process.id, Signal::TERM)));
-        }
-        sent.and(self.wake_for(Signal::TERM))
+        self.leftovers.note_sent(self.tree, processes, Signal::TERM);
+        self.tree.signal_each(processes, Signal::TERM)
     }
 
     /// A stopped process can't end before it continues, so a signal that asks it to end is followed by CONT.
@@ -325,6 +341,18 @@ impl Supervisor<'_> {
         self.warn(self.tree.is_in_reach(), progress);
     }
 
+    /// Says once that the hold limit is about to end the command.
+    fn warn_of_hold_limit(&self, facts: &LockFacts, progress: &mut ExecProgress) {
+        let was_reported = std::mem::replace(&mut progress.was_hold_limit_reported, facts.is_final);
+        if facts.is_final && !was_reported && self.keeper.is_held() {
+            let left = self.settings.terminate_at(facts.deadline).since(boot_now());
+            self.output.write(&format!(
+                "the lock on {} is about to reach {HOLD_LIMIT}, so the command gets TERM in {left:.1?}",
+                self.lock.resources()
+            ));
+        }
+    }
+
     fn warn(&self, sent: Result<(), Errno>, progress: &mut ExecProgress) {
         if let Err(why) = sent
             && !progress.was_out_of_reach_reported
@@ -337,11 +365,8 @@ impl Supervisor<'_> {
     /// Stops together with the command, as a shell with job control expects it of a job; returns when we continue.
     /// Without a shell that could continue us, only the command is stopped, and its lock is renewed.
     fn stop_with_command(&mut self, signal: Signal) {
-        if self.tree.has_terminal() {
-            self.tree.set_deadline(reaper_kills_at(self.lock.facts().deadline));
-            if self.signals.stop(signal) {
-                return;
-            }
+        if self.tree.has_terminal() && self.suspend(signal) {
+            return;
         }
         self.output.write(&format!(
             "the command is stopped and keeps the lock on {}; to go on: kill -CONT {}, to end it: kill {}",
@@ -349,6 +374,12 @@ impl Supervisor<'_> {
             self.tree.command(),
             getpid(),
         ));
+    }
+
+    /// Stops this process, and returns `true` when it continues. Returns `false` at once if no shell could continue it.
+    fn suspend(&mut self, signal: Signal) -> bool {
+        self.tree.set_deadline(reaper_kills_at(self.lock.facts().deadline));
+        self.signals.stop(signal)
     }
 
     /// Reports that renewals fail or work again, unless the command is already being stopped.
@@ -390,8 +421,6 @@ fn describe(why: &StopReason, resource: &str) -> String {
             format!("the lock on {resource} is lost, this process didn't run until its deadline had passed")
         }
         StopReason::Ended(text) => format!("the lock on {resource} is lost, the server says: {text}"),
-        StopReason::HoldLimit => {
-            format!("the lock on {resource} is lost, it was held as long as the policy allows")
-        }
+        StopReason::HoldLimit => format!("the lock on {resource} is lost, it has reached {HOLD_LIMIT}"),
     }
 }

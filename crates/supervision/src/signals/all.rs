@@ -70,7 +70,7 @@ impl AllSignals {
         // Children that ended before the signals were caught have left no signal.
         bury_ended();
         loop {
-            let Caught { signal, origin } = self.next().await;
+            let Caught { signal, origin, .. } = self.next().await;
             if origin == SignalOrigin::Own {
                 bury_ended();
             } else if is_stopping(signal) {

@@ -4,7 +4,7 @@
 //! calls are made directly, because musl hides the signal that other programs know as RTMIN.
 
 use super::set::{Caught, SignalOrigin, SignalSet, numbered};
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal};
 use std::io;
 use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
 use tokio::io::Interest;
@@ -89,6 +89,6 @@ impl SignalQueue {
             _ if info.ssi_pid == std::process::id() => SignalOrigin::Own,
             _ => SignalOrigin::Outside,
         };
-        Some(Caught { signal, origin })
+        Some(Caught { signal, origin, sender: Pid::from_raw(info.ssi_pid.cast_signed().max(0)) })
     }
 }

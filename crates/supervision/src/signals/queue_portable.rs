@@ -138,6 +138,7 @@ impl HandledSignals {
         set_handler(signal, Some(note));
         // macOS keeps one sender for all pending signals of a process, so only the number can be trusted.
         let is_own = matches!(signal, Signal::CHILD | Signal::PIPE | Signal::XFSZ);
-        Some(Caught { signal, origin: if is_own { SignalOrigin::Own } else { SignalOrigin::Outside } })
+        let origin = if is_own { SignalOrigin::Own } else { SignalOrigin::Outside };
+        Some(Caught { signal, origin, sender: None })
     }
 }

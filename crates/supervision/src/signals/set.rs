@@ -1,6 +1,6 @@
 //! Sets of signals, and what is known of a signal that has arrived.
 
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal};
 use serde::{Deserialize, Serialize};
 
 /// The highest number of a signal. macOS has no real-time signals.
@@ -63,4 +63,6 @@ pub enum SignalOrigin {
 pub struct Caught {
     pub signal: Signal,
     pub origin: SignalOrigin,
+    /// The process that has sent it, if that is known.
+    pub sender: Option<Pid>,
 }

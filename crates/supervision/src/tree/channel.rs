@@ -88,6 +88,8 @@ pub(super) enum ReaperReport {
     Failed(i32),
     /// This signal has stopped the command.
     Stopped(i32),
+    /// The reaper of `exec` or `guard` has got TERM.
+    Terminated { is_by_systemd: bool },
     /// The command has failed after a signal had asked it, or the reaper, to end.
     Interrupted,
     /// The command has ended.

@@ -32,6 +32,8 @@ pub(super) struct Family {
     /// Descendants of `root` that the command didn't start.
     others: Vec<Pid>,
     pub(super) roles: SessionRoles,
+    /// The roles as they were before any signal.
+    first_roles: SessionRoles,
     /// Whether the system's list of processes may lack some.
     hides_processes: bool,
     /// `None` on Linux, where orphans stay descendants of `root`.
@@ -48,13 +50,15 @@ pub(super) struct Recipients {
 impl Family {
     /// The family of a command that `root` has prepared, and that doesn't run yet.
     pub(super) fn new(root: Pid, command: Pid, group: Option<Pid>) -> io::Result<Self> {
+        let roles = SessionRoles::new(command, proc::session_of(command)?);
         Ok(Self {
             command,
             ended: None,
             group,
             root: Subreaper::open(root)?,
             others: Vec::new(),
-            roles: SessionRoles::new(command, proc::session_of(command)?),
+            first_roles: roles.clone(),
+            roles,
             hides_processes: proc::hides_processes(),
             groups: cfg!(portable).then(|| KnownGroups::new(command, group)),
         })
@@ -106,6 +110,11 @@ impl Family {
         let children = self.children().ok()?.unwrap_or_default();
         let work = self.roles.sort(self.descendants(&children).ok()?, self.ended).work;
         (self.ended.is_some() || work.iter().any(|process| process.id == self.command)).then_some(work)
+    }
+
+    /// The processes that look like daemons, and count as work because of a failure or a signal.
+    pub(super) fn apparent_daemons(&self) -> Vec<ProcessInfo> {
+        self.first_roles.sort(self.find().0.work, None).daemons
     }
 
     /// The daemons, if it is certain that the command has ended and that they are all that it left.

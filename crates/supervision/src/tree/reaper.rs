@@ -9,6 +9,7 @@ use super::command_end::CommandEnd;
 use super::family::{Family, KILL_MAX, look_pause};
 use super::groups::UPDATE_EVERY;
 use super::launch::{self, Gate};
+use super::term_sweep::is_systemd;
 use super::terminal::LentTerminal;
 use crate::environment::Environment;
 use crate::messages::Messages;
@@ -291,9 +292,14 @@ impl Reaper {
     }
 
     /// Gives a signal to the wrapper, which is what `kill $PPID` in the command means. The reaper takes no part in job control.
-    fn pass_up(&mut self, Caught { signal, origin }: Caught) {
+    fn pass_up(&mut self, Caught { signal, origin, sender }: Caught) {
         self.was_asked_to_end |= ENDING.contains(&signal);
-        if origin != SignalOrigin::Own
+        if signal == Signal::TERM
+            && matches!(self.order.purpose, TreePurpose::Locked | TreePurpose::Guarded(_))
+        {
+            // As a signal, it would merge with a TERM that the wrapper has got itself.
+            self.channel.offer(ReaperReport::Terminated { is_by_systemd: sender.is_some_and(is_systemd) });
+        } else if origin != SignalOrigin::Own
             && signal != Signal::CONT
             && !is_stopping(signal)
             && let Some(wrapper) = getppid().filter(|parent| parent.as_raw_pid() == self.order.wrapper)

@@ -60,7 +60,10 @@ fn the_lock_is_kept_while_a_leftover_survives_kill_and_giving_up_is_no_success()
     let fake = Fake::start();
     let (mut wrapper, leftover) =
         exec_with_other_rights(&fake, "--ttl 24s --grace 100ms", "sleep 1000 >/dev/null 2>&1 & echo $! >$0");
+    let id = wrapper.id();
     let mut said = BufReader::new(wrapper.stderr.as_mut().unwrap()).lines();
+    assert!(said.any(|line| line.unwrap().contains("waiting for the processes that it left")));
+    signal(id, "TERM");
     assert!(said.any(|line| line.unwrap().contains(&format!("KILL hasn't ended {leftover} (sleep)"))));
     let calls = fake.state().log.len();
     until("it has renewed again", || fake.state().log.len() > calls);

@@ -20,7 +20,7 @@ struct Elector {
 
 impl Elector {
     fn start(server: &Server, options: &str, [on_gain, on_loss]: [&str; 2]) -> Self {
-        Self::with_hooks(server, options, &["--on-gain", on_gain, "--on-loss", on_loss])
+        Self::with_hooks(server, options, &["--stop-first=false", "--on-gain", on_gain, "--on-loss", on_loss])
     }
 
     fn with_hooks(server: &Server, options: &str, hooks: &[&str]) -> Self {

@@ -106,6 +106,11 @@ impl SecurityArgs {
         self.ca.is_some()
     }
 
+    /// Whether an access token was named, in whatever way.
+    pub(crate) fn has_access_token(&self) -> bool {
+        self.access_token.is_some() || self.token_file().is_some()
+    }
+
     /// The file with the access token, as the variable that names it.
     pub(crate) fn token_variable(&self) -> Option<(&'static str, String)> {
         Some((TOKEN_FILE, self.token_file()?.to_str()?.to_owned()))

@@ -2,7 +2,7 @@
 
 use super::help::AFTER_HELP;
 use crate::cluster::target::BestEffortArgs;
-use crate::flags::{EndpointsArgs, LeaseArgs};
+use crate::flags::{AccessTokenArgs, EndpointsArgs, LeaseArgs};
 use crate::text::duration::parse_positive;
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, TypedValueParser as _};
@@ -28,9 +28,11 @@ pub(crate) struct ElectArgs {
     /// candidate has stepped down. An --on-gain that still runs is killed first.
     #[arg(long, value_name = "CMD")]
     pub(crate) on_loss: Option<OsString>,
-    /// Run --on-loss once before the first campaign, in case an earlier sidecar has died and left the work running.
-    #[arg(long, requires = "on_loss")]
-    pub(crate) stop_first: bool,
+    /// By default --on-loss runs once before the first campaign, in case an earlier sidecar has died and left the work running,
+    /// and a failure of that run is only reported. With --stop-first, such a failure ends the sidecar with 76. With
+    /// --stop-first=false, that run is left out.
+    #[arg(long, requires = "on_loss", num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL", hide_possible_values = true)]
+    pub(crate) stop_first: Option<bool>,
     /// How long --on-gain may take before it is killed and counts as failed.
     #[arg(long, default_value = "30s", value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) gain_timeout: Duration,
@@ -44,6 +46,8 @@ pub(crate) struct ElectArgs {
     pub(crate) grace: Option<Duration>,
     #[command(flatten)]
     pub(crate) health: HealthArgs,
+    #[command(flatten)]
+    pub(crate) access_token: AccessTokenArgs,
     #[command(flatten)]
     pub(crate) lease: LeaseArgs,
     #[command(flatten)]

@@ -25,7 +25,7 @@ pub(super) fn hooks(args: &ElectArgs, output: &Output) -> Result<(), Failure> {
     if let Some(error) = on_loss.and_then(syntax_error) {
         return Err(Failure::usage(format!("--on-loss isn't a valid command for {SHELL}: {error}")));
     }
-    if args.stop_first && on_loss.is_none() {
+    if args.stop_first == Some(true) && on_loss.is_none() {
         return Err(Failure::usage(
             "--on-loss is empty, and --stop-first needs a command that stops the work",
         ));

@@ -3,7 +3,7 @@
 pub(super) const AFTER_HELP: &str = "\
 Examples:
   kunci elect scheduler --listen 127.0.0.1:7410 --health-check 'curl -fsS localhost:8080/health'
-  kunci elect scheduler --on-gain 'systemctl start app' --on-loss 'systemctl stop app' --stop-first
+  kunci elect scheduler --on-gain 'systemctl start app' --on-loss 'systemctl stop app'
 
 Run this command, the sidecar, beside each instance of your program. Each sidecar is a candidate:
 it campaigns by waiting for the resource's lock, and leads while it holds the lock. If a leader's
@@ -27,8 +27,9 @@ once, and its lease expires. If your program always stops before the sidecar, gi
 --on-loss=, so that TERM releases the lock at once.
 
 The hooks --on-gain and --on-loss run under /bin/sh, with the environment variables of `kunci exec`
-and without your access token. With --stop-first there is no lease yet, so that run gets no token,
-lease id or owner. A hook has no standard input, and hangs if it prompts on the terminal.
+and without your access token unless you pass it. Before the first campaign there is no lease yet,
+so that run of --on-loss gets no token, lease id or owner. A hook has no standard input, and hangs
+if it prompts on the terminal.
 
 --on-loss must wait until the work has stopped, and must also succeed if nothing runs. The sidecar
 never kills this hook, and renews the lease until the hook exits. Use `timeout` if the hook can
@@ -55,7 +56,7 @@ output is discarded.
 
 What can't be promised (so protect the leader's data with a fence, see docs/fencing.md):
 - If all processes of the sidecar are killed or paused at once, no hook runs. Let a supervisor
-  restart it with --stop-first, well within the TTL.
+  restart it well within the TTL, so that --on-loss runs then.
 - If --on-loss fails, or takes longer than --grace and --lock-delay while renewals fail, the work
   may go on beside the next leader. A killed or paused sidecar doesn't renew either.
 

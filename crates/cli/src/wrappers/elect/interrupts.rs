@@ -55,7 +55,7 @@ impl Interrupts {
         }
     }
 
-    fn note(&self, Caught { signal, origin }: Caught) {
+    fn note(&self, Caught { signal, origin, .. }: Caught) {
         if origin == SignalOrigin::Own {
             bury_ended();
         } else if STOPPING.contains(&signal) {

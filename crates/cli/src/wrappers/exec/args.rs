@@ -1,6 +1,6 @@
 //! The options of `kunci exec`.
 
-use crate::flags::{EndpointsArgs, LockArgs, Waiting};
+use crate::flags::{AccessTokenArgs, EndpointsArgs, LockArgs, Waiting};
 use crate::text::duration::{parse, parse_positive};
 use clap::Args;
 use kunci_supervision::exec::SignalTo;
@@ -9,19 +9,18 @@ use std::time::Duration;
 
 /// `kunci exec`.
 #[derive(Debug, Args)]
-#[command(after_help = crate::wrappers::exec::CODES, after_long_help = crate::wrappers::exec::LONG_HELP)]
+#[command(after_help = super::AFTER_HELP)]
 pub(crate) struct ExecArgs {
     /// How long the lease lasts without renewal. The lease is renewed after each third of this time.
     #[arg(long, default_value = "30s", value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) ttl: Duration,
     #[command(flatten)]
     pub(crate) waiting: Waiting,
-    /// The time between TERM and KILL when the lock is about to be lost. It also applies to processes that the command
-    /// leaves behind. Default: a quarter of the TTL, at most 5s.
+    /// The time between TERM and KILL when exec has to end a process. Default: a quarter of the TTL, at most 5s.
     #[arg(long, value_parser = parse, value_name = "DURATION")]
     pub(crate) grace: Option<Duration>,
-    /// Which processes get the signals that are passed on, and the TERM when the lock is about to be lost.
-    #[arg(long, value_enum, default_value = "parents", value_name = "WHOM")]
+    /// Which processes get TERM first: parents, all, or command. With command, other signals go to the command alone too.
+    #[arg(long, value_enum, default_value = "parents", value_name = "WHOM", hide_possible_values = true)]
     pub(crate) signal_to: SignalTo,
     /// If the command succeeds, keep the resource closed until this long after the grant.
     /// With --try --skip-ok a short job then runs only once, even if every machine starts it.
@@ -35,10 +34,8 @@ pub(crate) struct ExecArgs {
     /// try again.
     #[arg(long, requires_all = ["once", "skip_ok"])]
     pub(crate) fail_if_busy: bool,
-    /// Pass your access token to the command. By default, KUNCI_ACCESS_TOKEN and KUNCI_ACCESS_TOKEN_FILE are removed
-    /// from the command's environment.
-    #[arg(long)]
-    pub(crate) pass_access_token: bool,
+    #[command(flatten)]
+    pub(crate) access_token: AccessTokenArgs,
     /// Pass resource and token to the fence in PostgreSQL, through PGOPTIONS: see docs/fencing.md.
     #[arg(long)]
     pub(crate) fence_postgres: bool,

@@ -11,7 +11,7 @@ const SHELLS: [&str; 7] = ["sh", "ash", "bash", "dash", "ksh", "mksh", "zsh"];
 
 /// Which processes have been asked to stop. Each `work` has the command's living processes, parents first.
 #[derive(Default)]
-pub(super) struct TermRecipients {
+pub(crate) struct TermRecipients {
     /// They have got the latest TERM.
     terminated: Vec<Pid>,
     /// They ran when that TERM came.
@@ -22,24 +22,24 @@ pub(super) struct TermRecipients {
 
 impl TermRecipients {
     /// Notes a new TERM that goes to these processes, and to no others while the command runs.
-    pub(super) fn note_term(&mut self, processes: impl IntoIterator<Item = Pid>) {
+    pub(crate) fn note_term(&mut self, processes: impl IntoIterator<Item = Pid>) {
         *self = Self { terminated: processes.into_iter().collect(), ..Self::default() };
     }
 
     /// Notes that these processes have got INT or QUIT.
-    pub(super) fn note_interrupt(&mut self, signal: Signal, processes: &[ProcessInfo]) {
+    pub(crate) fn note_interrupt(&mut self, signal: Signal, processes: &[ProcessInfo]) {
         let hearing = processes.iter().filter(|process| !process.ignores(signal));
         self.interrupted = hearing.map(|process| process.id).collect();
     }
 
     /// The first recipients of a new TERM.
-    pub(super) fn first(&mut self, work: &[ProcessInfo]) -> Vec<ProcessInfo> {
+    pub(crate) fn first(&mut self, work: &[ProcessInfo]) -> Vec<ProcessInfo> {
         *self = Self { addressed: work.iter().map(|process| process.id).collect(), ..Self::default() };
         self.next(work, |_, _| true)
     }
 
     /// The processes that get TERM now: those without a parent that are due, and the children of those that can't pass it on.
-    pub(super) fn next(
+    pub(crate) fn next(
         &mut self,
         work: &[ProcessInfo],
         is_due: impl Fn(&Self, &ProcessInfo) -> bool,
@@ -64,22 +64,22 @@ impl TermRecipients {
     }
 
     /// Whether the process ran when the latest TERM came.
-    pub(super) fn is_addressed(&self, process: &ProcessInfo) -> bool {
+    pub(crate) fn is_addressed(&self, process: &ProcessInfo) -> bool {
         self.addressed.contains(&process.id)
     }
 
     /// Whether the process has got INT or QUIT since then.
-    pub(super) fn is_interrupted(&self, process: &ProcessInfo) -> bool {
+    pub(crate) fn is_interrupted(&self, process: &ProcessInfo) -> bool {
         self.interrupted.contains(&process.id)
     }
 
     /// Whether a process gets the latest TERM if its parent ends.
-    pub(super) fn is_any_waiting(&self) -> bool {
+    pub(crate) fn is_any_waiting(&self) -> bool {
         self.addressed.iter().any(|id| !self.terminated.contains(id))
     }
 
     /// Whether every process without a parent has got TERM.
-    pub(super) fn has_reached_all_orphans(&self, work: &[ProcessInfo]) -> bool {
+    pub(crate) fn has_reached_all_orphans(&self, work: &[ProcessInfo]) -> bool {
         work.iter().all(|process| self.terminated.contains(&process.id) || parent(process, work).is_some())
     }
 }
