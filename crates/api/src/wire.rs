@@ -65,7 +65,7 @@ pub use closure::{
 };
 pub use cluster::{ClusterBody, LiveBody, NodeBody, ReadyBody};
 pub use code::{Applied, Code};
-pub use event::{EventBody, HistoryBody};
+pub use event::{EventBody, HistoryBody, REASON_HOLD_LIMIT};
 pub use feature_level::{RaiseLevelBody, RaiseLevelRequest};
 pub use grant::{
     CancelAnswer, CancelBody, ForceReleaseBody, GrantBody, QueuedBody, ReleaseBody, RenewBody, RenewManyBody,
@@ -98,7 +98,7 @@ pub use session_body::{
     BeginSessionRequest, EndGuardedRequest, ForceEndRequest, GuardEndedBody, KeptBody, OwnSessionRequest,
     SessionBody, SessionEndedBody, SessionGrant, SessionTokensBody, SessionTokensRequest,
 };
-pub use session_view::{ListedSessionBody, SessionLeaseBody, SessionStatusBody, SessionsBody};
+pub use session_view::{ListedSessionBody, SessionLeaseBody, SessionStatusBody, SessionsBody, guard_id};
 pub use terraform::{TerraformLock, TerraformUnlock};
 pub use token_floor::{TOKEN_FLOOR_MAX, TokenFloorBody, TokenFloorRequest};
 pub use transfer::{LeaseTransferRequest, TransferArguments};

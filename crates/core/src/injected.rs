@@ -112,6 +112,8 @@ pub enum Bug {
     UnsealOnTimeout,
     /// A shard is sealed while its requests are still remembered.
     SealBeforeRetryWindow,
+    /// A wait times out at the policy's `waitMsMax`, so its client queues anew.
+    WaitEndsAtPolicyMax,
     /// The source answers reads of a sealed shard.
     ReadAfterSeal,
     /// A restored cell serves what its backup owned.

@@ -6,6 +6,7 @@ pub(crate) mod effects;
 pub(crate) mod grace;
 pub(crate) mod grant;
 pub(crate) mod hand_off;
+mod hold_limit;
 mod import;
 pub(crate) mod invariants;
 pub(crate) mod key;

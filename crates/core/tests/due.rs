@@ -2,8 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use kunci_core::command::{
-    Acquire, AskKeys, CloseResources, Command, Entry, ForceRelease, OpenResources, Proof, RaiseFeatureLevel,
-    Release, Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
+    Acquire, AskKeys, CloseResources, Command, Entry, ForceRelease, LeaseLasts, OpenResources, Proof,
+    RaiseFeatureLevel, Release, Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
 };
 use kunci_core::event::{EventKind, ResourceChange};
 use kunci_core::key::{KeyOperation, KeyRequest, KeySelection, Transaction};
@@ -36,6 +36,7 @@ fn acquire(number: usize, locks: impl Into<LockSet>, wait: Wait) -> Command {
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: RequestId::from_log("q"),
+        lasts: LeaseLasts::ForTtl,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(Ttl::from_ms(TTL_MS)),
         wait,

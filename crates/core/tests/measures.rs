@@ -1,7 +1,9 @@
 //! Tests the figures that an entry reports for metrics, and the list of the most contended resources.
 
 use kunci_core::LockTable;
-use kunci_core::command::{Acquire, Command, Entry, Proof, Release, Renew, Renewal, RequestIdFrom};
+use kunci_core::command::{
+    Acquire, Command, Entry, LeaseLasts, Proof, Release, Renew, Renewal, RequestIdFrom,
+};
 use kunci_core::event::{EventKind, Span, SpanOf};
 use kunci_core::reply::{AppliedEntry, LeaseEnd, WaitEnd};
 use kunci_types::{
@@ -33,6 +35,7 @@ impl Locks {
             caller: Caller::Unproven(owner.clone()),
             owner,
             request_id: RequestId::from_log("q"),
+            lasts: LeaseLasts::ForTtl,
             request_id_from: RequestIdFrom::Client,
             ttl: Some(Ttl::from_ms(9_000)),
             wait: Wait::UpToMs(5_000),

@@ -1,7 +1,7 @@
 //! What readers see between two entries.
 
 use kunci_core::LockTable;
-use kunci_core::command::{Acquire, Command, Entry, RequestIdFrom};
+use kunci_core::command::{Acquire, Command, Entry, LeaseLasts, RequestIdFrom};
 use kunci_types::{
     Attempt, Caller, ClusterTime, LeaseId, LockDelay, Owner, RequestId, ResourceName, Ttl, Wait,
 };
@@ -13,6 +13,7 @@ fn acquire(owner: &str, number: u8) -> Command {
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: RequestId::from_log("q"),
+        lasts: LeaseLasts::ForTtl,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(Ttl::from_ms(10_000)),
         wait: Wait::UpToMs(60_000),

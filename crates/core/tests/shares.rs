@@ -2,7 +2,9 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use kunci_core::LockTable;
-use kunci_core::command::{Acquire, Cancel, Command, Entry, Provenance, RequestIdFrom, SetPolicy};
+use kunci_core::command::{
+    Acquire, Cancel, Command, Entry, LeaseLasts, Provenance, RequestIdFrom, SetPolicy,
+};
 use kunci_core::reply::{AcquireRefusal, AcquireReply, CancelReply, OverLimit, Reply};
 use kunci_types::{
     Attempt, Caller, ClusterPolicy, ClusterTime, LeaseId, LockDelay, Origin, Owner, RequestId, ResourceName,
@@ -43,6 +45,7 @@ impl Fixture {
                 caller: Caller::Unproven(owner.clone()),
                 owner,
                 request_id: RequestId::parse("1").unwrap(),
+                lasts: LeaseLasts::ForTtl,
                 request_id_from: RequestIdFrom::Client,
                 ttl: Some(Ttl::from_ms(60_000)),
                 wait,

@@ -128,8 +128,6 @@ async fn values_out_of_policy_are_refused_with_its_bounds() {
         ("leaseDurationMs", 0),
         ("leaseDurationMs", 3_600_001),
         ("leaseDurationMs", u64::MAX),
-        ("waitTimeoutMs", 3_600_001),
-        ("waitTimeoutMs", u64::MAX),
         ("lockDelayMs", 600_001),
         ("lockDelayMs", u64::MAX),
     ] {

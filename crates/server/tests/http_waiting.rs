@@ -41,6 +41,22 @@ async fn a_release_hands_over_to_the_call_that_waits() {
     node.stop().await;
 }
 
+#[virtual_time::test]
+async fn any_wait_is_accepted() {
+    let node = Node::start().await;
+    let first = node.acquire("r", "a").await;
+    let mut b =
+        node.sent("POST", "/locks/r/acquire", &json!({"clientId": "b", "waitTimeoutMs": u64::MAX})).await;
+    node.attached("r", 1).await;
+    let queue = node.get("/locks/r/queue").await;
+    assert_eq!(queue.body["waiters"][0]["waitRemainingMs"], kunci_api::wire::WITHOUT_END_MS);
+
+    node.release("r", &first).await;
+
+    assert_eq!(promptly(b.reply()).await.status, 200);
+    node.stop().await;
+}
+
 /// A request that waits longer than a call may stay open gets 202, and the next call resumes its place.
 #[virtual_time::test]
 async fn a_long_wait_gets_202_and_the_next_call_keeps_its_place_in_the_queue() {

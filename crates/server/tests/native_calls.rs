@@ -117,21 +117,28 @@ async fn values_out_of_policy_are_refused_with_what_is_allowed() {
     assert!(!node.is_held("k").await);
 }
 
-/// `0` waits for as long as the policy allows, `try` not at all.
+/// `try` doesn't wait at all.
 #[virtual_time::test]
-async fn a_wait_of_zero_is_bounded_by_the_policy() {
+async fn only_a_wait_of_zero_without_a_request_id_is_bounded_by_the_policy() {
     let node = Node::start().await;
     node.change_policy(r#""waitMsMax":700"#).await;
     let mut holder = node.connect().await;
-    holder.ask("A k 30 try").await;
+    let granted = holder.ask("A k 30 try").await;
     let mut client = node.connect().await;
     let began = Instant::now();
     assert!(client.ask("A k 30 try").await.starts_with("H A k"));
     assert!(began.elapsed() < Duration::from_millis(500));
-    let timed_out = client.ask("A k 30 0 req=r").await;
-    assert_eq!(gist(&timed_out), "T A k req=r");
+    let mut patient = node.connect().await;
+    patient.say("A k 30 0 req=first #1\nA k 30 21600 req=second #2").await;
+    node.attached("k", 2).await;
+
+    let timed_out = client.ask("A k 30 0").await;
+
+    assert!(timed_out.starts_with("T A k"), "{timed_out}");
     assert!(began.elapsed() >= Duration::from_millis(700), "{:?}", began.elapsed());
-    assert_eq!(gist(&client.ask("A k 30 0 req=r").await), "T A k req=r repeated=true");
+    holder.ask(&format!("R k {}", field(&granted, "lease"))).await;
+    assert!(patient.hear().await.starts_with("A A k token="));
+    node.attached("k", 1).await;
 }
 
 /// A wait ends when it is over, and its end can't be mistaken for a grant.

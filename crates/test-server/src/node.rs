@@ -6,7 +6,8 @@ use crate::random;
 use kunci_api::wire::{AccessToken, Code, Problem};
 use kunci_core::LockTable;
 use kunci_core::command::{
-    AccessChange, Acquire, ChangeAccess, Command, ForceRelease, OpenResources, RequestIdFrom, SetPolicy,
+    AccessChange, Acquire, ChangeAccess, Command, ForceRelease, LeaseLasts, OpenResources, RequestIdFrom,
+    SetPolicy,
 };
 use kunci_core::reply::{
     AcquireRefusal, AcquireReply, ChangeAccessReply, ForceReleaseReply, Obstacle, Reply, SetPolicyReply,
@@ -127,6 +128,7 @@ impl TestNode {
             caller: Caller::Unproven(owner.clone()),
             owner,
             request_id: RequestId::from_log(&format!("test-{:x}", u128::from_ne_bytes(draw()?))),
+            lasts: LeaseLasts::ForTtl,
             request_id_from: RequestIdFrom::Client,
             ttl: ttl.or_else(|| Some(Ttl::from_ms(self.view(|table| table.policy().ttl_ms_max)))),
             wait: Wait::Try,

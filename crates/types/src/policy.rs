@@ -13,7 +13,7 @@ pub struct ClusterPolicy {
     pub ttl_ms_default: u64,
     /// How long one lease may be renewed, counted from its grant, in ms.
     pub total_hold_ms_max: u64,
-    /// Longest wait, in ms.
+    /// How long a native request waits that names neither a wait nor a request id, in ms.
     pub wait_ms_max: u64,
     /// Longest lock-delay, in ms.
     pub lock_delay_ms_max: u64,
@@ -135,9 +135,11 @@ pub struct InvalidPolicy {
 
 impl ClusterPolicy {
     /// The policy with which a new cluster begins. Its lock-delay allows the lease durations of Kubernetes
-    /// operators, and its closing time a monthly job. Earlier clusters began with [`ClusterPolicy::default`].
+    /// operators, its closing time a monthly job, and its hold limit is the largest. The lock table begins with
+    /// [`ClusterPolicy::default`], and takes these values as its feature level rises.
     pub fn of_new_cluster() -> Self {
         Self {
+            total_hold_ms_max: INTERVAL_MS_MAX,
             lock_delay_ms_max: 10 * MINUTE_MS,
             close_ms_max: 35 * 24 * HOUR_MS,
             keys_without_end_max: Some(10_000),
@@ -154,7 +156,7 @@ impl ClusterPolicy {
         within("lease duration", ttl.as_ms(), self.ttl_ms_min, self.ttl_ms_max)
     }
 
-    /// Checks how long a request would wait.
+    /// Checks how long a request would wait, as a cluster does below feature level 9.
     ///
     /// # Errors
     ///

@@ -80,6 +80,9 @@ pub enum Wait {
 }
 
 impl Wait {
+    /// A wait that never ends, in ms. A longer one counts as this, which keeps its end exact in JSON.
+    pub const NO_LIMIT_MS: u64 = 1 << 52;
+
     /// Reads the form that HTTP uses, in which 0 means [`Wait::Try`].
     pub const fn from_ms(ms: u64) -> Self {
         if ms == 0 { Self::Try } else { Self::UpToMs(ms) }

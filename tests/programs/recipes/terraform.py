@@ -74,7 +74,7 @@ class Terraform(Case):
         if token := self.cluster.status("tf/prod").get("fencingToken"):
             self.cluster.admin(f"kunci force-release tf/prod --token {token} --reason over || true")
 
-    def run_lines(self, lines, caller="terraform", ttl="1h", **variables):
+    def run_lines(self, lines, caller="terraform", **variables):
         """Starts lines in a new working directory, after the page's settings and `terraform init`."""
         backend = block(PAGE, 'backend "http"')
         backend = backend.replace("https://state.example.com", f"http://127.0.0.1:{self.store.server_port}")
@@ -82,7 +82,7 @@ class Terraform(Case):
         directory = self.checkout({**files, "ca.pem": (self.cluster.directory / "ca.pem").read_text()})
         settings = block(PAGE, "export TF_HTTP_LOCK_ADDRESS").replace("kunci.example.com:7400", self.node.address)
         return self.start(
-            settings.replace("ttl=1h", f"ttl={ttl}") + "terraform init >/dev/null\n" + lines,
+            settings + "terraform init >/dev/null\n" + lines,
             directory,
             PATH=f"{self.directory}:{os.environ['PATH']}",
             CHECKPOINT_DISABLE="1",
@@ -146,8 +146,7 @@ class Terraform(Case):
         self.assertFalse(self.cluster.status("tf/prod")["held"])
 
     def test_a_run_that_has_lost_its_lock_fails_at_its_end(self):
-        self.cluster.admin(block(PAGE, "kunci policy"))
-        run = self.holding(ttl="4h")
+        run = self.holding()
         self.cluster.admin(block(PAGE, "kunci force-release"), ID=str(self.cluster.status("tf/prod")["fencingToken"]))
 
         self.let_work_end()
@@ -167,7 +166,7 @@ class Terraform(Case):
         lines = [
             "TF_HTTP_USERNAME=other TF_HTTP_PASSWORD=wrong terraform apply",
             "TF_HTTP_LOCK_ADDRESS=${TF_HTTP_LOCK_ADDRESS/tf%2F/other%2F} terraform apply",
-            "TF_HTTP_LOCK_ADDRESS=${TF_HTTP_LOCK_ADDRESS/=1h/=100h} terraform apply",
+            "TF_HTTP_LOCK_ADDRESS=$TF_HTTP_LOCK_ADDRESS?ttl=100h terraform apply",
         ]
         said = self.run_lines(" || ".join(lines)).ends_with(1)
         self.assertRegex(said, r"(?s)requires auth.*invalid auth.*code 422")

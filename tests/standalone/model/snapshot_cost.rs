@@ -3,7 +3,8 @@
 #![expect(unsafe_code, reason = "an allocator that counts can't be written without")]
 
 use kunci_core::command::{
-    Acquire, AskKeys, Command, Entry, Proof, Provenance, RaiseFeatureLevel, Release, RequestIdFrom,
+    Acquire, AskKeys, Command, Entry, LeaseLasts, Proof, Provenance, RaiseFeatureLevel, Release,
+    RequestIdFrom,
 };
 use kunci_core::key::tree::{
     ConnectionNumber, TreeAction, TreeCall, TreeCalls, TreeRequest, ZnodeAcl, ZnodeMode, ZnodeWrite,
@@ -59,6 +60,7 @@ fn acquire(number: u64) -> Command {
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: RequestId::from_log(&format!("{:032x}", u128::from(number) * 0x9e37_79b9_7f4a_7c15)),
+        lasts: LeaseLasts::ForTtl,
         request_id_from: RequestIdFrom::Client,
         ttl: None,
         wait: Wait::Try,

@@ -6,7 +6,8 @@
 
 use kunci_core::LockTable;
 use kunci_core::command::{
-    Acquire, Cancel, Command, Entry, ForceRelease, Proof, Release, Renew, Renewal, RequestIdFrom, SetPolicy,
+    Acquire, Cancel, Command, Entry, ForceRelease, LeaseLasts, Proof, Release, Renew, Renewal, RequestIdFrom,
+    SetPolicy,
 };
 use kunci_core::reply::{AcquireReply, Reply};
 use kunci_types::{
@@ -137,6 +138,7 @@ fn asked(number: u64, call: u64, wait: Wait, ttl: Ttl) -> Command {
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: request_id(number, call),
+        lasts: LeaseLasts::ForTtl,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(ttl),
         wait,

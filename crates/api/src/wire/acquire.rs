@@ -49,8 +49,7 @@ macro_rules! acquire_request {
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
             #[schema(nullable = false, example = 30_000)]
             lease_duration_ms: Option<u64>,
-            /// How long to queue when the resource isn't free, in ms, within the policy (up to 3,600,000). Default 0: not
-            /// at all.
+            /// How long to queue when the resource isn't free, in ms. Default 0: not at all.
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
             #[schema(nullable = false, example = 60_000)]
             wait_timeout_ms: Option<u64>,

@@ -105,7 +105,8 @@ record! {
     /// In place of `resource`: the closure covers all resources whose names begin with this.
     prefix: String;
     /// Why the operator did it, why the proof of holding a lease was refused, or why there is a gap. `trial` for a call
-    /// that was allowed, and will be denied once the access mode is `required`.
+    /// that was allowed, and will be denied once the access mode is `required`. `hold_limit` for a lease that has expired at
+    /// the hold limit.
     reason: String;
     /// The members that vote; two groups, old and new, while the members change.
     voters: Vec<Vec<u64>>;

@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use utoipa::ToSchema;
 
+/// The reason of an `expired` event whose lease has reached the hold limit.
+pub const REASON_HOLD_LIMIT: &str = "hold_limit";
+
 /// One ownership or queue event.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -69,7 +72,8 @@ pub struct EventBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub prefix: Option<String>,
-    /// Why the lease was ended by force, or the resources were closed.
+    /// Why the lease was ended by force, or the resources were closed. For `expired`, `hold_limit` says that the lease has
+    /// reached the policy's `totalHoldMsMax`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub reason: Option<String>,

@@ -88,7 +88,7 @@ policy! {
     ttl_ms_default;
     /// How long one lease may be renewed, counted from its grant, in ms; at least `ttlMsMax`.
     total_hold_ms_max;
-    /// Longest wait, in ms; at least 1.
+    /// How long a native request waits that names neither a wait nor a request id, in ms; at least 1.
     wait_ms_max;
     /// Longest lock-delay, in ms.
     lock_delay_ms_max;

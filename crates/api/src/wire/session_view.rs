@@ -1,5 +1,6 @@
 //! The JSON responses that show sessions to operators. None has a secret.
 
+use kunci_types::SecretHash;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -31,6 +32,15 @@ pub struct ListedSessionBody {
     pub waiter_count: u64,
     /// Whether a guardian ends it when its processes have exited.
     pub guarded: bool,
+    /// The same text for all sessions of one guard. It proves nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub guard_id: Option<String>,
+}
+
+/// The `guardId` of the sessions whose guard has this hash.
+pub fn guard_id(guard: &SecretHash) -> String {
+    format!("{:016x}", u128::from_be_bytes(*guard.as_bytes()) >> 64)
 }
 
 /// One page of sessions, in order of id.

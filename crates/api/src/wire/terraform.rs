@@ -64,7 +64,7 @@ impl TerraformLock {
     ///
     /// # Errors
     /// [`Invalid`] if `Who` is empty, `ID` isn't a valid request id, or the other fields are too long for metadata.
-    pub fn read(self, resource: ResourceName, ttl: Ttl) -> Result<AcquireArguments, Invalid> {
+    pub fn read(self, resource: ResourceName, ttl: Option<Ttl>) -> Result<AcquireArguments, Invalid> {
         if self.who.is_empty() {
             // An unlock without `Who` is read as a `force-unlock`, so this client couldn't unlock normally.
             return Err(Invalid::Value { field: "Who".to_owned(), text: "expected user@host".to_owned() });
@@ -77,7 +77,7 @@ impl TerraformLock {
             locks: LockSet::one(resource, LockMode::Exclusive),
             owner,
             request_id: Some(request_id),
-            ttl: Some(ttl),
+            ttl,
             wait: Wait::Try,
             lock_delay: LockDelay::from_ms(0),
             metadata: Some(Metadata::parse(&run).map_err(at("Operation, Version and Created"))?),

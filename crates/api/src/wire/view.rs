@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 /// The most holders that a status lists.
 pub const HOLDERS_SHOWN_MAX: usize = 100;
 
-/// The TTL and the remaining time that are shown for a key without an expiry: 366 days.
+/// The TTL and the remaining time that are shown for a key without an expiry, and for a wait without a limit: 366 days.
 pub const WITHOUT_END_MS: u64 = 366 * 24 * 3_600_000;
 
 /// The status of one resource, held or free. Where many hold it, "the current lease" is the oldest.
@@ -48,6 +48,11 @@ pub struct ListedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, format = DateTime)]
     pub held_since: Option<String>,
+    /// How long the lease can last at most from now, however it is renewed, in ms. The policy's `totalHoldMsMax` sets that
+    /// limit. Left out for a key, and by the native protocol.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub hold_remaining_ms: Option<u64>,
     /// The current lease's TTL, in ms.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -128,6 +133,11 @@ pub struct HolderBody {
     pub remaining_ms: u64,
     /// How long it has been held, in ms.
     pub held_ms: u64,
+    /// How long the lease can last at most from now, however it is renewed, in ms. The policy's `totalHoldMsMax` sets that
+    /// limit. Left out for a key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub hold_remaining_ms: Option<u64>,
     /// How long the lease lasts after a renewal, in ms.
     pub ttl_ms: u64,
     /// How many permits it takes.
@@ -202,8 +212,13 @@ pub struct WaiterBody {
     pub position: u64,
     /// How long it has waited, in ms.
     pub waited_ms: u64,
-    /// How much longer it will wait before it times out, in ms.
+    /// How much longer it will wait before it times out, in ms. A wait of more than 366 days, or without a limit,
+    /// is shown to last 366 days.
     pub wait_remaining_ms: u64,
     /// Whether its client is connected. If not, the waiter is skipped, and leaves the queue after the policy's `waiterGraceMs`.
     pub attached: bool,
+    /// `true` when it is a key of an etcd client or a znode of a ZooKeeper client, in place of a request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub key: Option<bool>,
 }

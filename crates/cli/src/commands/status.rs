@@ -85,6 +85,7 @@ fn human_form(resource: &str, body: &StatusBody) -> String {
             ("token", status.fencing_token.map(|token| token.to_string())),
             ("ends in", status.remaining_ms.map(ends_in)),
             ("held for", status.held_ms.map(human)),
+            ("hold limit", status.hold_remaining_ms.map(|ms| format!("in {}", human(ms)))),
             ("ttl", status.ttl_ms.filter(has_end).map(human)),
             waiting,
             ("metadata", status.metadata.clone()),
@@ -108,6 +109,7 @@ fn holders(holders: &[HolderBody]) -> String {
             holder.fencing_token.to_string(),
             human(holder.remaining_ms),
             human(holder.held_ms),
+            or_dash(holder.hold_remaining_ms.map(human)),
             or_dash(holder.permits),
             or_dash(holder.metadata.as_deref().map(quoted)),
             or_dash(holder.caller.as_deref().map(quoted)),
@@ -117,7 +119,7 @@ fn holders(holders: &[HolderBody]) -> String {
     let rows: Vec<_> = holders.iter().map(row).collect();
     table_with_extras(
         &["HOLDER", "TOKEN", "ENDS IN", "HELD FOR"],
-        &["PERMITS", "METADATA", "CALLER", "ADDRESS"],
+        &["HOLD LIMIT IN", "PERMITS", "METADATA", "CALLER", "ADDRESS"],
         &rows,
     )
 }

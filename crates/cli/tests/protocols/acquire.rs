@@ -53,9 +53,9 @@ fn a_wait_keeps_its_request_and_its_place_while_the_node_starts_again() {
     assert!(next.json()["fencingToken"].as_u64() > grant.json()["fencingToken"].as_u64());
 }
 
-/// A wait without a limit continues after the longest wait that the policy allows, over HTTP and the native protocol.
+/// `waitMsMax` limits no wait of the command line, over HTTP and the native protocol.
 #[test]
-fn a_wait_without_a_limit_outlasts_the_longest_that_the_policy_allows() {
+fn a_wait_outlasts_the_longest_wait_of_the_policy() {
     let server = Server::start();
     let replaces = server.node.call("GET", "/policy", None).unwrap().1["policyRevision"].clone();
     let change = json!({ "replaces": replaces, "policy": { "waitMsMax": 300 } });
@@ -64,11 +64,8 @@ fn a_wait_without_a_limit_outlasts_the_longest_that_the_policy_allows() {
         assert_eq!(run(&mut acquire(&server, "--ttl 1500ms")).code, Some(0), "{protocol}");
         let ran = run(kunci("acquire r --ttl 1m").args(server.option(protocol)));
         assert_eq!(ran.code, Some(0), "{protocol}: {ran:?}");
-        let too_long = run(kunci("acquire r --wait 1s").args(server.option(protocol)));
-        assert_eq!(too_long.code, Some(1), "{protocol}: {too_long:?}");
-        let said =
-            "wait of 1s is out of policy: expected 1ms to 300ms; the policy's waitMsMax sets the limit";
-        assert!(too_long.stderr.contains(said), "{protocol}: {too_long:?}");
+        let timed_out = run(kunci("acquire r --wait 1s").args(server.option(protocol)));
+        assert_eq!(timed_out.code, Some(75), "{protocol}: {timed_out:?}");
         server.force("r");
     }
 }

@@ -106,7 +106,9 @@ impl LockTable {
             Command::TakeOver => self.take_over(),
             Command::SetPolicy(set) => Reply::SetPolicy(self.set_policy(effects, set)),
             Command::RaiseRevision(raise) => Reply::RaiseRevision(self.raise_revision(effects, raise)),
-            Command::RaiseFeatureLevel(raise) => Reply::RaiseFeatureLevel(self.raise_feature_level(raise)),
+            Command::RaiseFeatureLevel(raise) => {
+                Reply::RaiseFeatureLevel(self.raise_feature_level(effects, raise))
+            }
             Command::ChangeAccess(change) => Reply::ChangeAccess(self.change_access(effects, change)),
             Command::Import(command) => Reply::Import(self.import(effects, command)),
             Command::Configure(configure) => self.configure(effects, configure),

@@ -4,7 +4,7 @@
 //! committed may never have taken effect. No replica calls this code, so it depends on no feature level.
 
 use crate::records::cell::{CellCommand, MigrationCommand};
-use crate::records::command::Command;
+use crate::records::command::{Command, LeaseLasts};
 use crate::records::entry::Entry;
 use crate::records::event::{EventKind, ResourceChange};
 use crate::records::feature_level::FeatureLevel;
@@ -16,6 +16,7 @@ use crate::records::key::{KeyLife, KeyRequest, Put, ValueTag};
 use crate::records::occupants::Occupants;
 use crate::records::session::{SessionCommand, TTL_MS_DEFAULT};
 use crate::rules::effects::Effects;
+use crate::rules::status::WITHOUT_END_MS;
 use crate::state::store::StoredRecords;
 use crate::state::table::LockTable;
 use alloc::collections::BTreeMap;
@@ -126,6 +127,9 @@ impl LockTable {
 impl UnappliedBounds {
     fn read(&mut self, command: &Command) {
         match command {
+            Command::Acquire(acquire) if acquire.lasts == LeaseLasts::UntilReleased => {
+                self.hold(Some(Ttl::from_ms(WITHOUT_END_MS)), 0);
+            }
             Command::Acquire(acquire) => {
                 self.uses_default_ttl |= acquire.ttl.is_none();
                 self.hold(acquire.ttl, acquire.lock_delay.as_ms());

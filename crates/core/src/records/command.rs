@@ -94,6 +94,7 @@ impl Command {
     /// The feature level at which every member knows this command.
     pub fn feature_level(&self) -> FeatureLevel {
         match self {
+            Self::Acquire(Acquire { lasts: LeaseLasts::UntilReleased, .. }) => FeatureLevel::LASTING_LEASES,
             Self::Session(_)
             | Self::Acquire(Acquire { session: Some(_), .. })
             | Self::Release(Release { session: Some(_), .. }) => FeatureLevel::SESSIONS,
@@ -143,6 +144,8 @@ pub struct Acquire {
     pub request_id_from: RequestIdFrom,
     /// How long the lease lasts; the policy's default if not given.
     pub ttl: Option<Ttl>,
+    /// Whether the lease needs renewals.
+    pub lasts: LeaseLasts,
     /// What to do when the resource isn't free.
     pub wait: Wait,
     /// How long the resource stays closed should this lease expire or be forced.
@@ -155,6 +158,14 @@ pub struct Acquire {
     pub attempt: Attempt,
     /// The session that the lease belongs to. Its TTL counts in place of `ttl`.
     pub session: Option<SessionClaim>,
+}
+
+/// How long a lease lasts that nobody renews.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LeaseLasts {
+    ForTtl,
+    /// Until its release or its hold limit, for a holder that can't renew, such as Terraform. The acquire has no TTL and no session.
+    UntilReleased,
 }
 
 impl Acquire {

@@ -132,6 +132,8 @@ pub enum ResourceChange {
     Expired {
         /// The lease's token.
         token: FencingToken,
+        /// Whether the policy's hold limit let no renewal extend it.
+        is_at_hold_limit: bool,
     },
     /// An operator ended the lease.
     Forced {
@@ -167,7 +169,7 @@ impl ResourceChange {
             Self::Granted { token, .. }
             | Self::Changed { token, .. }
             | Self::Released { token, .. }
-            | Self::Expired { token }
+            | Self::Expired { token, .. }
             | Self::Forced { token, .. }
             | Self::Abandoned { token }
             | Self::Transferred { token, .. } => Some(*token),

@@ -36,7 +36,7 @@ impl FeatureLevel {
     pub const IMPORTS: Self = Self(7);
     /// Names move between cells while they are in use, and a cell can be removed.
     pub const LIVE_MOVES: Self = Self(7);
-    /// A new cluster begins with [`ClusterPolicy::of_new_cluster`](kunci_types::ClusterPolicy::of_new_cluster), which allows longer delays.
+    /// A new cluster begins with a policy that allows longer lock-delays and closing times.
     pub const LONGER_DELAYS: Self = Self(7);
     /// A merge leaves one holder in each etcd queue, and tells the clients of keys that lose.
     pub const MERGED_TURNS: Self = Self(7);
@@ -60,11 +60,16 @@ impl FeatureLevel {
     /// The ended requests of one network count for its counter only once.
     pub const SHARED_COUNTERS: Self = Self(8);
 
+    /// The hold limit is 366 days by default, and each renewal takes it from the policy in force. A lease can last until it is released.
+    pub const LASTING_LEASES: Self = Self(9);
+    /// The policy doesn't limit the wait that a request names.
+    pub const LONG_WAITS: Self = Self(9);
+
     /// The lowest level at which a leader serves. It raises a lower one when it takes over, so only the lock table, which replays
     /// stored logs, has rules for the levels below.
     pub const LOWEST_SERVED: Self = Self(8);
     /// The highest level that this release knows.
-    pub const NEWEST: Self = Self(8);
+    pub const NEWEST: Self = Self(9);
 
     /// The level with this number.
     pub const fn new(number: u32) -> Self {

@@ -43,7 +43,9 @@ pub(crate) struct Lease {
     /// The TTL of the last renewal.
     pub(crate) ttl: Ttl,
     pub(crate) granted_at: ClusterTime,
-    /// No renewal extends past this.
+    /// For how long earlier holders had the lock before they transferred it, in ms. That time counts for the hold limit.
+    pub(crate) held_before_ms: u64,
+    /// The hold limit as of the grant or the last renewal, which didn't extend the lease past it.
     pub(crate) hold_until: ClusterTime,
     pub(crate) delivery: GrantDelivery,
     pub(crate) grace: Grace,

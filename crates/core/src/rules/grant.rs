@@ -74,6 +74,7 @@ impl LockTable {
             fence_epoch: self.running_epoch(&terms.locks).unwrap_or(token),
             ttl: terms.ttl,
             granted_at: now,
+            held_before_ms: 0,
             hold_until: now.plus_ms(self.head.policy.total_hold_ms_max),
             delivery: GrantDelivery::Confirmed,
             grace: Grace::Unused,
@@ -86,7 +87,8 @@ impl LockTable {
                 (wanted.min(lease.hold_until), waited_since)
             }
             LeaseBeginning::Transferred(old) => {
-                lease.hold_until = old.current().hold_until;
+                (lease.held_before_ms, lease.hold_until) =
+                    (self.held_in_all_ms(old), self.hold_limit_of(old));
                 if wanted > lease.hold_until {
                     // Otherwise alternating transfers and leader changes could keep a lease past its total-hold limit for ever.
                     lease.grace = old.current().grace;
@@ -175,7 +177,10 @@ impl LockTable {
                 let closed_ms = delay.as_ref().map(|delay| delay.until.ms_since(now));
                 (LeaseEnd::Released, ResourceChange::Released { token, closed_ms })
             }
-            LeaseEnding::Expired => (LeaseEnd::Expired, ResourceChange::Expired { token }),
+            LeaseEnding::Expired => {
+                let is_at_hold_limit = (holding.current().hold_until..=now).contains(&holding.until);
+                (LeaseEnd::Expired, ResourceChange::Expired { token, is_at_hold_limit })
+            }
             LeaseEnding::Forced(reason) => {
                 (LeaseEnd::Forced, ResourceChange::Forced { token, reason: reason.clone() })
             }

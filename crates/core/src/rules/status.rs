@@ -16,7 +16,8 @@ use kunci_types::{
     ResourceScope,
 };
 
-/// The TTL and remaining time that are reported for a key that never expires, in ms: 366 days.
+/// The TTL and remaining time that are reported for a key that never expires, and the longest wait that is reported, in
+/// ms: 366 days.
 pub const WITHOUT_END_MS: u64 = 366 * 24 * 3_600_000;
 
 /// The state of a resource; the default is a free one.
@@ -50,6 +51,8 @@ pub struct HeldView {
     pub remaining_ms: u64,
     /// How long it has been held, in ms.
     pub held_ms: u64,
+    /// How long a lease can last at most from now, however it is renewed, in ms; `None` for a key.
+    pub hold_remaining_ms: Option<u64>,
     /// The lease's TTL, in ms.
     pub ttl_ms: u64,
     /// The holder's metadata.
@@ -71,8 +74,10 @@ pub struct WaiterView {
     pub position: u64,
     /// How long it has waited, in ms.
     pub waited_ms: u64,
-    /// How long it will wait at most from now, in ms.
+    /// How long it will wait at most from now, in ms, or [`WITHOUT_END_MS`] if that is less.
     pub wait_remaining_ms: u64,
+    /// Whether it is an etcd key or a znode, and no request.
+    pub is_key: bool,
     /// Whether its call is open; a waiter without an open call is passed over.
     pub attached: bool,
 }
@@ -119,7 +124,8 @@ impl View<'_> {
                 resource_count: waiter.terms.locks.resources().len() as u64,
                 position,
                 waited_ms: PastTime(waiter.since).age_ms(self.now()),
-                wait_remaining_ms: waiter.until.ms_since(self.now()),
+                wait_remaining_ms: waiter.until.ms_since(self.now()).min(WITHOUT_END_MS),
+                is_key: false,
                 attached: waiter.attempt().is_some(),
             })
             .collect()
@@ -254,12 +260,14 @@ impl View<'_> {
 
     fn held_view(&self, holding: &Holding) -> Option<HeldView> {
         let lease = holding.lease()?;
+        let end = self.end_of_holding(holding);
         Some(HeldView {
             owner: holding.terms.owner.clone(),
             token: holding.token,
             fence_epoch: lease.fence_epoch,
             mode: holding.terms.locks.mode(),
-            remaining_ms: self.end_of_holding(holding).ms_since(self.now()),
+            remaining_ms: end.ms_since(self.now()),
+            hold_remaining_ms: Some(self.hold_limit_of(holding).max(end).ms_since(self.now())),
             held_ms: PastTime(lease.granted_at).age_ms(self.now()),
             ttl_ms: self.ttl_of_lease(holding).as_ms(),
             metadata: holding.terms.metadata.clone(),

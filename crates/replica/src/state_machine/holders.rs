@@ -151,7 +151,7 @@ fn end(event: &Event) -> Option<(FencingToken, LeaseEndCause)> {
     };
     match change {
         ResourceChange::Released { token, .. } => Some((*token, LeaseEndCause::Holder)),
-        ResourceChange::Expired { token }
+        ResourceChange::Expired { token, .. }
         | ResourceChange::Forced { token, .. }
         | ResourceChange::Abandoned { token } => Some((*token, LeaseEndCause::Others)),
         // Anyone with the lease id can transfer the lease, so the process that works under it may not know, and is notified.
@@ -203,7 +203,7 @@ mod tests {
             holders.listen(token(number), &mine);
         }
         holders.listen(token(3), &other);
-        let expired = happened(ResourceChange::Expired { token: token(1) });
+        let expired = happened(ResourceChange::Expired { token: token(1), is_at_hold_limit: false });
         holders.tell(
             &[
                 happened(ResourceChange::Released { token: token(2), closed_ms: None }),
@@ -214,7 +214,7 @@ mod tests {
         );
         assert_eq!(
             at_mine.try_recv().unwrap().kind,
-            happened(ResourceChange::Expired { token: token(1) }).kind
+            happened(ResourceChange::Expired { token: token(1), is_at_hold_limit: false }).kind
         );
         assert!(at_mine.try_recv().is_err() && at_other.try_recv().is_err());
         assert_eq!(holders.listening().len(), 1, "what has ended is let go of");
@@ -237,7 +237,7 @@ mod tests {
 
         holders.tell(&of_key, &[]);
         assert!(of_key.len() == 1 && heard.try_recv().is_err());
-        holders.tell(&[happened(ResourceChange::Expired { token: token(1) })], &[]);
+        holders.tell(&[happened(ResourceChange::Expired { token: token(1), is_at_hold_limit: false })], &[]);
         assert!(heard.try_recv().is_ok());
     }
 

@@ -8,7 +8,7 @@ use super::*;
 use kunci_api::wire::AuditRecord;
 use kunci_core::LockTable;
 use kunci_core::command::{
-    Acquire, Entry, ForceRelease, Proof, Provenance, Release, Renew, Renewal, RequestIdFrom,
+    Acquire, Entry, ForceRelease, LeaseLasts, Proof, Provenance, Release, Renew, Renewal, RequestIdFrom,
 };
 use kunci_replica::ObservedContent;
 use kunci_types::{
@@ -88,6 +88,7 @@ fn acquire(resource: &ResourceName, number: u64, wait: Wait) -> Command {
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: RequestId::parse(&format!("secret-{number}")).unwrap(),
+        lasts: LeaseLasts::ForTtl,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(Ttl::from_ms(60_000)),
         wait,

@@ -1,6 +1,6 @@
 //! The lock of Terraform's and OpenTofu's http backend, at `/terraform/{resource}`.
 //!
-//! The lock is an ordinary lease; kunci doesn't store Terraform's state. OpenAPI can't describe the methods `LOCK` and `UNLOCK`,
+//! The lock is a lease that nobody renews; kunci doesn't store Terraform's state. OpenAPI can't describe the methods `LOCK` and `UNLOCK`,
 //! so `docs/http.md` does.
 
 use super::acquire::serve;
@@ -10,7 +10,7 @@ use super::input::{Resource, undeclared};
 use crate::http_format::query::parameters;
 use crate::http_format::request::PeerClosed;
 use crate::http_format::terraform::TerraformCall;
-use crate::service::{CallSource, Change, ForcedData, Refused, Stamped};
+use crate::service::{CallSource, ForcedData, Refused, Stamped};
 use axum::extract::Request;
 use axum::response::IntoResponse as _;
 use http::header::ALLOW;
@@ -22,15 +22,13 @@ use kunci_api::wire::{
 };
 use kunci_types::{FencingToken, Reason, ResourceName, Ttl};
 
-/// Nothing renews the lease, so it is the longest that the default policy allows.
-const TTL_MS_DEFAULT: u64 = 3_600_000;
-
 /// What events and the audit log say about a forced unlock.
 const FORCE_REASON: &str = "terraform force-unlock";
 
 /// The query parameters of the lock's URL. An unlock accepts them too, so that one URL serves for both.
 struct LockParameters {
-    ttl: Ttl,
+    /// Without it, the lock lasts until it is unlocked.
+    ttl: Option<Ttl>,
     accepts_best_effort: bool,
 }
 
@@ -71,7 +69,7 @@ pub(super) async fn terraform(
         let detail = format!("{BEST_EFFORT}; {BEST_EFFORT_FIX} bestEffort=true in the lock's address");
         context.refuse(Problem::new(Code::BestEffort, detail))
     } else {
-        match serve(&context, Change::Acquire(lock, None, None), &gone, &from).await {
+        match serve(&context, context.service.acquire_without_renewals(lock), &gone, &from).await {
             Ok(granted) => return Ok(granted),
             Err(refusal) => refusal,
         }
@@ -127,15 +125,17 @@ impl LockParameters {
         let invalid =
             |field: &str, text: &str| Invalid::Value { field: field.to_owned(), text: text.to_owned() };
         let [ttl, best_effort] = parameters(query, ["ttl", "bestEffort"])?;
-        let ttl_ms = ttl.as_deref().map_or(Some(TTL_MS_DEFAULT), duration_ms);
-        let ttl_ms =
-            ttl_ms.ok_or_else(|| invalid("ttl", "expected a number and a unit, such as 30m or 1h30m"))?;
+        let read_ttl = |text: &str| {
+            duration_ms(text)
+                .ok_or_else(|| invalid("ttl", "expected a number and a unit, such as 30m or 1h30m"))
+        };
+        let ttl = ttl.as_deref().map(read_ttl).transpose()?.map(Ttl::from_ms);
         let accepts_best_effort = match best_effort.as_deref() {
             None | Some("false") => false,
             Some("true") => true,
             Some(_) => return Err(invalid("bestEffort", "expected true or false")),
         };
-        Ok(Self { ttl: Ttl::from_ms(ttl_ms), accepts_best_effort })
+        Ok(Self { ttl, accepts_best_effort })
     }
 }
 

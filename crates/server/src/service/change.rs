@@ -6,10 +6,11 @@ use super::session::claim_of;
 use super::{AdmittedCall, CallKind, CallSource, Refused, Service, core_proof, not_released, refusal};
 use crate::trace;
 use kunci_api::wire::{AcquireArguments, Cancelled, ReleaseArguments, SessionProof, TransferArguments};
-use kunci_core::command::{Acquire, Cancel, Command, Release, RequestIdFrom, Transfer};
+use kunci_core::FeatureLevel;
+use kunci_core::command::{Acquire, Cancel, Command, LeaseLasts, Release, RequestIdFrom, Transfer};
 use kunci_core::reply::NotHolder;
 use kunci_replica::Decision;
-use kunci_types::{Caller, CloseFor, RequestId, ResourceName, ResourceScope};
+use kunci_types::{Caller, CloseFor, RequestId, ResourceName, ResourceScope, Ttl, Wait};
 use std::slice;
 
 /// A request that begins or ends a lease or a wait.
@@ -18,6 +19,8 @@ pub enum Change {
     /// Take a resource, or queue for it. An acquire without a request id gets the second field, if another node has generated an
     /// id for it, or else a new one.
     Acquire(AcquireArguments, Option<RequestId>, Option<SessionProof>),
+    /// Take a resource for a holder that can't renew. The lease lasts until it is released, and the arguments have no TTL.
+    AcquireUntilReleased(AcquireArguments),
     /// Release a lease for its holder.
     Release(ResourceName, ReleaseArguments, Option<SessionProof>),
     /// Take a request out of the queue, or make sure that it never enters it. When its grant came first, the answer is that grant.
@@ -27,6 +30,29 @@ pub enum Change {
 }
 
 impl Service {
+    /// The acquire of a holder that can't renew. Without a TTL, its lease lasts until it is released, or below the feature level for
+    /// that, as long as the policy allows.
+    pub(crate) fn acquire_without_renewals(&self, asked: AcquireArguments) -> Change {
+        let (level, ttl_ms_max) =
+            self.replica.local_view(|table| (table.feature_level(), table.policy().ttl_ms_max)).value;
+        match asked.ttl {
+            None if level >= FeatureLevel::LASTING_LEASES => Change::AcquireUntilReleased(asked),
+            ttl => Change::Acquire(
+                AcquireArguments { ttl: ttl.or(Some(Ttl::from_ms(ttl_ms_max))), ..asked },
+                None,
+                None,
+            ),
+        }
+    }
+
+    /// The wait of a native request that names no limit. It has none if its client can come back with a request id.
+    pub(crate) fn wait_without_limit(&self, request_id: Option<&RequestId>) -> Wait {
+        let (level, wait_ms_max) =
+            self.replica.local_view(|table| (table.feature_level(), table.policy().wait_ms_max)).value;
+        let has_no_limit = request_id.is_some() && level >= FeatureLevel::LONG_WAITS;
+        Wait::UpToMs(if has_no_limit { Wait::NO_LIMIT_MS } else { wait_ms_max })
+    }
+
     /// Carries out one change.
     pub async fn change(&self, change: Change, from: &CallSource) -> Changed {
         let mut random = match RandomBlock::draw(change.random_bytes()) {
@@ -109,7 +135,9 @@ impl Change {
     /// The kind of call, and the scopes in which it needs its right.
     fn needs(&self) -> (CallKind, impl Iterator<Item = ResourceScope>) {
         let (kind, resources) = match self {
-            Self::Acquire(asked, ..) => (CallKind::Acquire, asked.locks.resources()),
+            Self::Acquire(asked, ..) | Self::AcquireUntilReleased(asked) => {
+                (CallKind::Acquire, asked.locks.resources())
+            }
             Self::Release(resource, ..) => (CallKind::Release, slice::from_ref(resource)),
             Self::Cancel(resource, _) => (CallKind::Cancel, slice::from_ref(resource)),
             Self::Transfer(asked) => (CallKind::Transfer, slice::from_ref(&asked.resource)),
@@ -121,7 +149,9 @@ impl Change {
     fn random_bytes(&self) -> usize {
         let of_request_id = |given: &Option<RequestId>| if given.is_some() { 0 } else { ID_BYTES };
         match self {
-            Self::Acquire(asked, ..) => ID_BYTES + ATTEMPT_BYTES + of_request_id(&asked.request_id),
+            Self::Acquire(asked, ..) | Self::AcquireUntilReleased(asked) => {
+                ID_BYTES + ATTEMPT_BYTES + of_request_id(&asked.request_id)
+            }
             Self::Transfer(asked) => ID_BYTES + of_request_id(&asked.request_id),
             Self::Release(..) | Self::Cancel(..) => 0,
         }
@@ -134,6 +164,7 @@ impl Change {
                 asked.locks,
                 asked.request_id.or(drawn).unwrap_or_else(|| random.request_id()),
             ),
+            Self::AcquireUntilReleased(asked) => Self::Acquire(asked, None, None).unadmitted(random),
             Self::Release(..) => Submission::Release,
             Self::Cancel(_, cancelled) => Submission::Cancel(cancelled.request_id),
             Self::Transfer(asked) => {
@@ -163,6 +194,7 @@ impl Change {
                     request_id,
                     request_id_from,
                     ttl,
+                    lasts: LeaseLasts::ForTtl,
                     wait,
                     lock_delay,
                     metadata,
@@ -171,6 +203,13 @@ impl Change {
                     session: session.as_ref().map(claim_of),
                 };
                 (Command::Acquire(acquire), submission)
+            }
+            Self::AcquireUntilReleased(asked) => {
+                let (mut command, submission) = Self::Acquire(asked, None, None).command(admitted, random);
+                if let Command::Acquire(acquire) = &mut command {
+                    acquire.lasts = LeaseLasts::UntilReleased;
+                }
+                (command, submission)
             }
             Self::Release(resource, ReleaseArguments { proof, close_for }, session) => {
                 let session = session.as_ref().map(claim_of);

@@ -270,11 +270,6 @@ impl Service {
         Ok(stamped(&answered, |revision| PolicyAnswer { policy, policy_revision, revision }))
     }
 
-    /// The longest wait that the policy allows, in ms, as this node knows it.
-    pub fn wait_ms_max(&self) -> u64 {
-        self.replica.local_view(|table| table.policy().wait_ms_max).value
-    }
-
     /// Watches events after a revision, or from now on, and returns the revision after which the watch starts. The reader may see
     /// only events of resources whose names begin with `prefix`, and only while it has the right to.
     ///

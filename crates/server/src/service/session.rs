@@ -7,7 +7,7 @@ use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, refus
 use kunci_api::wire::{
     GuardEndedBody, KeptBody, ListedSessionBody, SESSION_PAGE_MAX, SessionBody, SessionEndedBody,
     SessionGrant, SessionLeaseBody, SessionProof, SessionRequest, SessionStatusBody, SessionTokensBody,
-    SessionsBody, secret_hash,
+    SessionsBody, guard_id, secret_hash,
 };
 use kunci_core::LockTable;
 use kunci_core::cell::CellSet;
@@ -256,6 +256,7 @@ fn listed(session: &NativeSessionView) -> ListedSessionBody {
         age_ms: session.age_ms,
         lease_count: session.lease_count,
         waiter_count: session.waiter_count,
-        guarded: session.is_guarded,
+        guarded: session.guard.is_some(),
+        guard_id: session.guard.as_ref().map(guard_id),
     }
 }

@@ -4,7 +4,8 @@
 
 use crate::wall_clock;
 use kunci_api::wire::{
-    ClosureBody, EventBody, HolderBody, ListedBody, ModeFields, WaiterBody, prefix_or_resource,
+    ClosureBody, EventBody, HolderBody, ListedBody, ModeFields, REASON_HOLD_LIMIT, WaiterBody,
+    prefix_or_resource,
 };
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_core::key::ViewOf;
@@ -31,6 +32,7 @@ pub(super) fn listed(ListedResource { resource, status }: ListedResource) -> Lis
         remaining_ms: Some(held.remaining_ms),
         expires_at: Some(wall_clock::in_ms(held.remaining_ms)),
         held_ms: Some(held.held_ms),
+        hold_remaining_ms: held.hold_remaining_ms,
         held_since: Some(wall_clock::ms_ago(held.held_ms)),
         ttl_ms: Some(held.ttl_ms),
         metadata: held.metadata.map(String::from),
@@ -56,6 +58,7 @@ pub(super) fn holder(held: HeldView, origin: Option<&Origin>) -> HolderBody {
         fencing_token: held.token.get(),
         remaining_ms: held.remaining_ms,
         held_ms: held.held_ms,
+        hold_remaining_ms: held.hold_remaining_ms,
         ttl_ms: held.ttl_ms,
         permits: held.mode.permits().map(Permits::count),
         metadata: held.metadata.map(String::from),
@@ -76,6 +79,7 @@ pub(super) fn waiter(waiter: &WaiterView) -> WaiterBody {
         waited_ms: waiter.waited_ms,
         wait_remaining_ms: waiter.wait_remaining_ms,
         attached: waiter.attached,
+        key: waiter.is_key.then_some(true),
     }
 }
 
@@ -129,7 +133,10 @@ fn change_body(change: &ResourceChange, body: EventBody) -> EventBody {
         }
         ResourceChange::Changed { token, ttl_ms } => (token, EventBody { ttl_ms: Some(*ttl_ms), ..body }),
         ResourceChange::Released { token, closed_ms } => (token, EventBody { closed_ms: *closed_ms, ..body }),
-        ResourceChange::Expired { token } | ResourceChange::Abandoned { token } => (token, body),
+        ResourceChange::Expired { token, is_at_hold_limit } => {
+            (token, EventBody { reason: is_at_hold_limit.then(|| REASON_HOLD_LIMIT.to_owned()), ..body })
+        }
+        ResourceChange::Abandoned { token } => (token, body),
         ResourceChange::Forced { token, reason } => {
             (token, EventBody { reason: Some(reason.to_string()), ..body })
         }

@@ -1,7 +1,7 @@
 //! Commands that a test submits to a cluster: acquire a lock, and count the held locks.
 
 use kunci_core::LockTable;
-use kunci_core::command::{Acquire, Command, RequestIdFrom};
+use kunci_core::command::{Acquire, Command, LeaseLasts, RequestIdFrom};
 use kunci_core::reply::{AcquireReply, Grant, Reply};
 use kunci_replica::{Decision, LogAnswer, Refusal, Replica};
 use kunci_types::{Attempt, Caller, LeaseId, LockDelay, Origin, Owner, RequestId, ResourceName, Ttl, Wait};
@@ -14,6 +14,7 @@ pub fn acquire(number: u64) -> Acquire {
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: RequestId::parse(&number.to_string()).unwrap(),
+        lasts: LeaseLasts::ForTtl,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(Ttl::from_ms(600_000)),
         wait: Wait::Try,

@@ -140,6 +140,33 @@ fn a_refusal_describes_the_holder_without_its_id_and_can_not_control_a_terminal(
 }
 
 #[test]
+fn a_lock_outlasts_the_longest_ttl_and_only_the_hold_limit_ends_it() {
+    let nodes = Cluster::of(1).start();
+    let node = nodes.address(0);
+    let change_policy = |policy: Value| {
+        let change = json!({ "replaces": get(node, "/policy")["policyRevision"], "policy": policy });
+        assert_eq!(ask_with(node, "PUT /policy", JSON, &change.to_string()).0, 200);
+    };
+    let status = || get(node, "/locks/tf%2Fprod");
+    change_policy(json!({ "ttlMsMax": 1_000, "ttlMsDefault": 1_000 }));
+    assert_eq!(ask(node, "LOCK", &run("ann")).0, 200);
+
+    until("the longest TTL is over", || status()["heldMs"].as_u64().unwrap() > 1_500);
+
+    assert_eq!(ask(node, "LOCK", &run("bob")).0, 423);
+    assert!(status()["holdRemainingMs"].as_u64().unwrap() > 365 * 24 * 3_600_000);
+    assert_eq!(ask(node, "UNLOCK", &run("ann")).0, 200);
+
+    change_policy(json!({ "totalHoldMsMax": 1_000 }));
+    assert_eq!(ask(node, "LOCK", &run("eve")).0, 200);
+    until("the lease has expired", || status()["held"] == false);
+
+    let history = get(node, "/locks/tf%2Fprod/history");
+    let last = history["events"].as_array().unwrap().last().unwrap();
+    assert_eq!((&last["kind"], &last["reason"]), (&json!("expired"), &json!("hold_limit")), "{history}");
+}
+
+#[test]
 fn a_run_that_has_outlasted_its_lease_is_told_so_and_leaves_the_next_holder_alone() {
     let nodes = Cluster::of(1).start();
     let node = nodes.address(0);

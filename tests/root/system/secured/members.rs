@@ -161,7 +161,7 @@ fn the_feature_level_of_an_old_backup_is_raised() {
     }
 
     site.done("kunci guard -- kunci exec new/1 -- true");
-    site.follow(&messages("server/src/service/cluster/warnings.rs"), "kunci cluster raise-level --yes");
+    site.follow(&site.finding("level 8 is in force"), "kunci cluster raise-level --yes");
 
     assert_eq!(site.json("kunci cluster status")["featureLevel"], FeatureLevel::NEWEST.get());
 }

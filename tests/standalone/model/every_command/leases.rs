@@ -3,8 +3,8 @@
 use super::history::RandomHistory;
 use kunci_core::RequestKey;
 use kunci_core::command::{
-    Abandon, Acquire, Cancel, Command, Departure, Detach, ForceRelease, Proof, Release, Renew, Renewal,
-    RequestIdFrom, Transfer,
+    Abandon, Acquire, Cancel, Command, Departure, Detach, ForceRelease, LeaseLasts, Proof, Release, Renew,
+    Renewal, RequestIdFrom, Transfer,
 };
 use kunci_core::session::{BeginSession, SessionClaim, SessionCommand};
 use kunci_types::{
@@ -38,13 +38,15 @@ impl RandomHistory {
         ]);
         let names = BTreeSet::from_iter(random.several(count, || random.name()));
         let ((caller, owner), session) = (self.client(), self.session(at).filter(|_| random.one_in(2)));
+        let is_until_released = session.is_none() && random.one_in(12);
         Some(Command::Acquire(Acquire {
             locks: LockSet::new(names.into_iter().collect(), mode).unwrap(),
             caller,
             owner,
             request_id: self.new_request_id(),
+            lasts: if is_until_released { LeaseLasts::UntilReleased } else { LeaseLasts::ForTtl },
             request_id_from: if random.one_in(8) { RequestIdFrom::Server } else { RequestIdFrom::Client },
-            ttl: session.is_none().then(|| random.ttl()),
+            ttl: (session.is_none() && !is_until_released).then(|| random.ttl()),
             wait: Wait::from_ms(random.below(2) * random.duration_ms()),
             lock_delay: LockDelay::from_ms(random.one_of([0, 0, 0, 2_000])),
             metadata: None,

@@ -59,6 +59,7 @@ mod znodes;
 pub(crate) use committed::asked_mode;
 
 use crate::cells;
+use crate::plan::Plan;
 use crate::report::RarePath;
 use crate::simulation::Simulation;
 use crate::workload::{AccessRecord, KeyRecord, Write};
@@ -97,8 +98,7 @@ struct Evidence<'a> {
     znodes: &'a ZnodeHistory,
     /// Whether the network loses data even without a fault.
     loses_data: bool,
-    /// Whether ZooKeeper's reads may be stale.
-    has_local_reads: bool,
+    plan: &'a Plan,
 }
 
 /// A violation of a property.
@@ -227,7 +227,7 @@ pub(crate) fn check_all(sim: &Simulation, gathered: &LoadRecord) {
         watched: &watched,
         keys: &keys,
         znodes: &ZnodeHistory::of(sim),
-        has_local_reads: sim.plan().has_local_reads,
+        plan: sim.plan(),
         loses_data: sim.plan().quality.loss_ppm > 0,
     };
     sim.counts().add_path(RarePath::GrantAfterImport, imports::later_grants(&case));

@@ -241,6 +241,16 @@ impl Plan {
         self.priority.is_none() && self.sessions.is_none() && !self.requires_access && self.table_leases == 0
     }
 
+    /// Whether the run ends with the test of long waits.
+    pub(crate) fn waits_long(&self) -> bool {
+        self.delays_writes() && !self.always_limits_waits()
+    }
+
+    /// Whether the cluster stays at a feature level at which the policy limits waits.
+    pub(crate) fn always_limits_waits(&self) -> bool {
+        self.has_old_data && !self.upgrades
+    }
+
     /// The same run with a priority cluster.
     #[must_use]
     pub fn by_priority(self) -> Self {

@@ -151,6 +151,9 @@ impl Simulation {
         if plan.delays_writes() {
             crate::late_writes::run(self).await;
         }
+        if plan.waits_long() {
+            workload::run_long_waits(self).await;
+        }
         if let Some(trial) = plan.sessions {
             workload::run_session_trial(self, trial).await;
         }

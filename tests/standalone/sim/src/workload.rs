@@ -9,6 +9,7 @@ mod keys;
 mod kinds;
 mod large_table;
 mod latecomer;
+mod long_waits;
 mod policy;
 mod recording_client;
 mod service_probe;
@@ -26,6 +27,7 @@ pub(crate) use keys::{
 };
 #[cfg(kunci_inject)]
 pub(crate) use large_table::PREFIX as LARGE_TABLE;
+pub(crate) use long_waits::run as run_long_waits;
 pub(crate) use policy::HOLD_MS_MIN;
 pub(crate) use recording_client::now_us;
 pub(crate) use sessions::{SESSION_HOLDS, run_trial as run_session_trial};

@@ -191,7 +191,7 @@ pub struct Acquire {
 pub enum WaitFor {
     /// Doesn't wait, and is refused. Written as `try`.
     Once,
-    /// Queues for as long as the policy and the connection allow: `0`.
+    /// Queues without a limit, or without a request id for the policy's `waitMsMax`. Written as `0`.
     AsLongAsAllowed,
     /// Queues for this many milliseconds, at least 1.
     UpToMs(u64),

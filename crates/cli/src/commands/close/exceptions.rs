@@ -2,7 +2,6 @@
 
 use crate::exit::{Exit, Failure};
 use crate::output::{Output, quoted};
-use crate::text::duration::has_end;
 use crate::text::kinds;
 use kunci_api::wire::ListedBody;
 use kunci_client::Error;
@@ -72,9 +71,8 @@ impl ClosureExceptions {
     async fn search(&mut self, calls: &Calls, scope: &ResourceScope) -> Result<bool, Error> {
         if let ResourceScope::Resource(name) = scope {
             self.note(&calls.whole_status(name).await?.status);
-            // Only a key waits without an end.
             let waiters = calls.queue(name).await?.waiters;
-            for waiter in waiters.iter().filter(|waiter| !has_end(&waiter.wait_remaining_ms)) {
+            for waiter in waiters.iter().filter(|waiter| waiter.key.is_some()) {
                 self.note_waiter(&waiter.owner);
             }
             return Ok(true);

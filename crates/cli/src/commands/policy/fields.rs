@@ -11,7 +11,7 @@ const FIELDS: [(&str, &str); 26] = [
     ("ttlMsMax", "longest TTL of a lease"),
     ("ttlMsDefault", "TTL of a request that names none"),
     ("totalHoldMsMax", "how long after its grant a lease can last"),
-    ("waitMsMax", "longest wait in a queue"),
+    ("waitMsMax", "wait of a native request with no limit and no request id"),
     ("lockDelayMsMax", "longest lock-delay"),
     ("closeMsMax", "how long after the grant a released lock can stay closed"),
     ("retryWindowMs", "how long an ended request is remembered for retries"),

@@ -1,13 +1,15 @@
 //! Acquire: take a resource, queue for it, or get the earlier answer to the same request again.
 
-use crate::records::command::{Acquire, RequestIdFrom};
+use crate::records::command::{Acquire, LeaseLasts, RequestIdFrom};
 use crate::records::event::ResourceChange;
+use crate::records::feature_level::FeatureLevel;
 use crate::records::outcome::OutcomeRecord;
 use crate::records::reply::{AcquireRefusal, AcquireReply, Repeated};
 use crate::records::request::{Attachment, LeaseTerms, RequestRecord, Returnable, Waiter};
 use crate::records::request_key::RequestKey;
 use crate::rules::effects::Effects;
 use crate::rules::grant::LeaseBeginning;
+use crate::rules::status::WITHOUT_END_MS;
 use crate::state::table::LockTable;
 use kunci_types::{Attempt, ClientAddress, ClientNetwork, OutOfPolicy, Ttl, Wait};
 use triomphe::Arc;
@@ -128,11 +130,16 @@ impl LockTable {
         let of_session = acquire.session.and_then(|claim| self.store.session(claim.id));
         let ttl = if let Some(session) = of_session {
             session.countdown.ttl
+        } else if acquire.lasts == LeaseLasts::UntilReleased {
+            // The hold limit cuts it short.
+            Ttl::from_ms(WITHOUT_END_MS)
         } else {
             let ttl = acquire.ttl.unwrap_or(Ttl::from_ms(policy.ttl_ms_default));
             policy.check_ttl(ttl).map(|()| ttl)?
         };
-        policy.check_wait(acquire.wait)?;
+        if self.feature_level() < FeatureLevel::LONG_WAITS {
+            policy.check_wait(acquire.wait)?;
+        }
         policy.check_lock_delay(acquire.lock_delay)?;
         Ok(ttl)
     }
@@ -145,12 +152,18 @@ impl LockTable {
         wait_ms: u64,
     ) {
         let (now, place) = (self.now(), self.next_revision());
+        #[cfg(kunci_inject)]
+        let wait_ms = if crate::injected::is(crate::injected::Bug::WaitEndsAtPolicyMax) {
+            wait_ms.min(self.head.policy.wait_ms_max)
+        } else {
+            wait_ms
+        };
         self.add_events(effects, &terms, &ResourceChange::Queued, None);
         self.put_waiter(Waiter {
             terms,
             place,
             since: now,
-            until: now.plus_ms(wait_ms),
+            until: now.plus_ms(wait_ms.min(Wait::NO_LIMIT_MS)),
             attachment: Attachment::Attached { attempt: acquire.attempt, term: self.head.term },
             returnable: match acquire.request_id_from {
                 RequestIdFrom::Client => Returnable::Yes,

@@ -1,6 +1,6 @@
 //! Renew: extend leases to their full TTL from now.
 //!
-//! The total-hold limit is the longest time that the policy lets one lease last.
+//! The total-hold limit is the longest time that the policy lets one lease last. Each renewal takes it from the policy in force.
 //!
 //! Invariants:
 //!
@@ -42,7 +42,8 @@ impl LockTable {
         if let Some(id) = holding.session() {
             return self.renew_in_session(&holding.clone(), id, renewal.ttl);
         }
-        let (now, before, lease) = (self.now(), holding.until, holding.current());
+        let (now, before) = (self.now(), holding.until);
+        let lease = Lease { hold_until: self.hold_limit_of(holding), ..holding.current() };
         let ttl = renewal.ttl.unwrap_or(lease.ttl);
         let wanted = now.plus_ms(ttl.as_ms());
         let hold_limit = if wanted > lease.hold_until { HoldLimit::Reached } else { HoldLimit::NotReached };
@@ -80,7 +81,7 @@ impl LockTable {
         self.renewed(&renewed, hold_limit)
     }
 
-    /// Keeps the lease's whole session, for a script that knows only the lease id.
+    /// Keeps the lease's whole session, for a script that knows only the lease id, and for a holder that is near its hold limit.
     fn renew_in_session(&mut self, holding: &Holding, id: SessionId, ttl: Option<Ttl>) -> RenewReply {
         if let Some(ending) = &self.session_in_use(id).1.ending {
             return RenewReply::NotHolder(NotHolder::Ended(ending.name().of_leases()));
@@ -88,8 +89,10 @@ impl LockTable {
         if holding.until <= self.now() {
             return RenewReply::NotHolder(NotHolder::Ended(LeaseEnd::Expired));
         }
-        let lease = Lease { delivery: GrantDelivery::Confirmed, ..holding.current() };
-        self.put_holding(&holding.with(holding.until, HoldingKind::Lease(lease)));
+        let hold_until = self.hold_limit_of(holding);
+        let lease = Lease { hold_until, delivery: GrantDelivery::Confirmed, ..holding.current() };
+        let holding = &holding.with(holding.until.max(hold_until), HoldingKind::Lease(lease));
+        self.put_holding(holding);
         let kept_until = self.now().plus_ms(self.keep_session(id, ttl).remaining_ms);
         self.renewed(
             holding,

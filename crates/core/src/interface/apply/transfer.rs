@@ -81,7 +81,7 @@ impl LockTable {
             "the transfer of token {token} grants a wrong lease id"
         );
         // The failover grace may have taken the old lease past its limit already.
-        let limit = old.current().hold_until.max(old.until);
+        let limit = self.hold_limit_of(old).max(old.until);
         assert!(
             new.remaining_ms <= limit.ms_since(self.now()),
             "the transfer of token {token} extends it past its hold limit"

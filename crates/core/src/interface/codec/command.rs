@@ -4,8 +4,8 @@ use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::{access, cell, import, key_request, merge, policy, session};
 use crate::records::command::{
     Abandon, Acquire, AskKeys, Cancel, CloseResources, Command, Configure, Departure, Detach, ForceRelease,
-    OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom,
-    SetPolicy, Transfer,
+    LeaseLasts, OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal,
+    RequestIdFrom, SetPolicy, Transfer,
 };
 use crate::records::feature_level::FeatureLevel;
 use crate::records::request_key::RequestKey;
@@ -38,6 +38,8 @@ const SET_POLICY_AND_KEY_LIMIT: u8 = 21;
 const CELL: u8 = 22;
 const IMPORT: u8 = 23;
 const CONFIGURE: u8 = 24;
+/// As [`ACQUIRE`], for a lease that lasts until it is released.
+const ACQUIRE_UNTIL_RELEASED: u8 = 25;
 
 pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
     if let Some(claim) = command.session_of_lease() {
@@ -106,7 +108,10 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
 }
 
 fn write_acquire(writer: &mut ByteWriter, acquire: &Acquire) {
-    writer.u8(ACQUIRE);
+    writer.u8(match acquire.lasts {
+        LeaseLasts::ForTtl => ACQUIRE,
+        LeaseLasts::UntilReleased => ACQUIRE_UNTIL_RELEASED,
+    });
     writer.locks(&acquire.locks);
     writer.caller(&acquire.caller);
     writer.owner(&acquire.owner);
@@ -224,6 +229,9 @@ fn write_proof(writer: &mut ByteWriter, proof: &Proof) {
 pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> {
     Ok(match reader.u8("command")? {
         ACQUIRE => Command::Acquire(read_acquire(reader, None)?),
+        ACQUIRE_UNTIL_RELEASED => {
+            Command::Acquire(Acquire { lasts: LeaseLasts::UntilReleased, ..read_acquire(reader, None)? })
+        }
         IN_SESSION => read_in_session(reader)?,
         SESSION => Command::Session(session::read(reader)?),
         RENEW => Command::Renew(Renew { leases: reader.list("leases", read_renewal)? }),
@@ -317,6 +325,7 @@ fn read_acquire(reader: &mut ByteReader<'_>, session: Option<SessionClaim>) -> R
         request_id_from: reader
             .one_of("origin of the request id", &[RequestIdFrom::Client, RequestIdFrom::Server])?,
         ttl: reader.option("lease duration", ByteReader::ttl)?,
+        lasts: LeaseLasts::ForTtl,
         wait: Wait::from_ms(reader.u64("wait")?),
         lock_delay: reader.lock_delay()?,
         metadata: reader.metadata()?,

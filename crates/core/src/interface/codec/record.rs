@@ -13,6 +13,8 @@ use triomphe::Arc;
 
 /// In the terms of a request, this tag and a session id may come before the resources, none of whose tags has this value.
 const IN_SESSION: u8 = 0x80;
+/// The kind of a lease that begins with the time of its earlier holders. It exists only from feature level 9.
+const TRANSFERRED_LEASE: u8 = 3;
 
 pub(crate) fn write_holding(writer: &mut ByteWriter, holding: &Holding) {
     write_terms(writer, &holding.terms);
@@ -20,7 +22,12 @@ pub(crate) fn write_holding(writer: &mut ByteWriter, holding: &Holding) {
     writer.time(holding.until);
     match holding.kind {
         HoldingKind::Lease(lease) => {
-            writer.u8(0);
+            if lease.held_before_ms == 0 {
+                writer.u8(0);
+            } else {
+                writer.u8(TRANSFERRED_LEASE);
+                writer.u64(lease.held_before_ms);
+            }
             writer.u64(lease.fence_epoch.get());
             writer.u64(lease.ttl.as_ms());
             writer.time(lease.granted_at);
@@ -39,7 +46,8 @@ pub(crate) fn write_holding(writer: &mut ByteWriter, holding: &Holding) {
 pub(crate) fn read_holding(reader: &mut ByteReader<'_>) -> Result<Holding, DecodeError> {
     let (terms, token, until) = (read_terms(reader)?, reader.token()?, reader.time()?);
     let kind = match reader.u8("holding")? {
-        0 => HoldingKind::Lease(Lease {
+        tag @ (0 | TRANSFERRED_LEASE) => HoldingKind::Lease(Lease {
+            held_before_ms: if tag == 0 { 0 } else { reader.u64("time of earlier holders")? },
             fence_epoch: reader.token()?,
             ttl: reader.ttl()?,
             granted_at: reader.time()?,

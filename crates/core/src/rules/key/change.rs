@@ -88,7 +88,9 @@ impl LockTable {
         let (name, token) = (&key.name, key.token);
         let (how, change) = match ending {
             KeyEnding::Released => (LeaseEnd::Released, ResourceChange::Released { token, closed_ms: None }),
-            KeyEnding::Expired => (LeaseEnd::Expired, ResourceChange::Expired { token }),
+            KeyEnding::Expired => {
+                (LeaseEnd::Expired, ResourceChange::Expired { token, is_at_hold_limit: false })
+            }
             KeyEnding::Forced(reason) => {
                 (LeaseEnd::Forced, ResourceChange::Forced { token, reason: reason.clone() })
             }

@@ -101,6 +101,7 @@ impl View<'_> {
             position: 0,
             waited_ms: self.held_key(key).held_ms,
             wait_remaining_ms: WITHOUT_END_MS,
+            is_key: true,
             attached: true,
         }));
         if waiters.len() > native_count {

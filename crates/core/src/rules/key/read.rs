@@ -59,6 +59,7 @@ impl<'a> View<'a> {
     pub(crate) fn held_key(&self, key: &KeyRecord) -> HeldView {
         let countdown = self.countdown_of(key);
         HeldView {
+            hold_remaining_ms: None,
             owner: key.owner.clone(),
             token: key.token,
             fence_epoch: key.token,

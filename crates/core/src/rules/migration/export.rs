@@ -1,6 +1,7 @@
 //! The source reads what it sends: pages of outcomes, and the parts of a sealed shard.
 
 use crate::records::cell::{Move, MovePhase, OutcomePage, PartCursor, Shard, ShardPart};
+use crate::records::holding::{Holding, HoldingKind, Lease};
 use crate::records::migration::{IncomingMove, ShardRecord};
 use crate::records::outcome::{NamespaceBucket, OutcomeRecord, RequestEnd};
 use crate::records::past::PastTime;
@@ -88,7 +89,7 @@ impl LockTable {
             let key = self.store.key(name).filter(|key| !key.is_channel());
             records.extend(key.map(|key| ShardRecord::Key((**key).clone())));
             let held = self.holdings_at(name).filter(|holding| holding.terms.locks.first() == name);
-            records.extend(held.cloned().map(ShardRecord::Holding));
+            records.extend(held.map(without_earlier_holders).map(ShardRecord::Holding));
             let waiting = self.waiters_at(name).filter(|waiter| waiter.terms.locks.first() == name);
             records.extend(waiting.cloned().map(ShardRecord::Waiter));
         }
@@ -114,5 +115,14 @@ impl LockTable {
 
     pub(super) fn has_znodes_in(&self, namespace: &str) -> bool {
         self.store.records().znodes.in_namespace(namespace, None).next().is_some()
+    }
+}
+
+/// The target may be below the feature level that records the time of earlier holders, so there the hold limit counts from the
+/// last transfer.
+fn without_earlier_holders(holding: &Holding) -> Holding {
+    match holding.lease() {
+        Some(lease) => holding.with(holding.until, HoldingKind::Lease(Lease { held_before_ms: 0, ..lease })),
+        None => holding.clone(),
     }
 }

@@ -6,7 +6,9 @@ use crate::state::table::LockTable;
 use crate::state::view::View;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use kunci_types::{ClusterTime, FencingToken, Origin, Owner, ResourceName, SessionFault, SessionId, Ttl};
+use kunci_types::{
+    ClusterTime, FencingToken, Origin, Owner, ResourceName, SecretHash, SessionFault, SessionId, Ttl,
+};
 
 /// A native session as shown to operators.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,8 +28,8 @@ pub struct NativeSessionView {
     pub lease_count: u64,
     /// How many of its requests wait.
     pub waiter_count: u64,
-    /// Whether a guardian may end it.
-    pub is_guarded: bool,
+    /// The guard with which a guardian may end it.
+    pub guard: Option<SecretHash>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,7 +53,7 @@ impl View<'_> {
             age_ms: self.now().ms_since(session.began_at),
             lease_count: (lease_count + self.store.records().moved_leases_of(id, None).count()) as u64,
             waiter_count: waiter_count as u64,
-            is_guarded: native.guard.is_some(),
+            guard: native.guard,
         })
     }
 

@@ -7,8 +7,8 @@ use super::access::scope;
 use super::names::Names;
 use kunci_core::command::{
     Abandon, Acquire, Cancel, CloseResources, Command, Configure, Departure, Detach, Entry, ForceRelease,
-    OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom,
-    SetPolicy, Transfer,
+    LeaseLasts, OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal,
+    RequestIdFrom, SetPolicy, Transfer,
 };
 use kunci_core::{FeatureLevel, LockTable, RequestKey};
 use kunci_types::{
@@ -105,6 +105,7 @@ fn acquire(words: &[&str], names: &mut Names) -> Acquire {
         locks: LockSet::new(words[0].split(',').map(resource).collect(), mode).expect("locks"),
         caller,
         owner,
+        lasts: if words.contains(&"until-released") { LeaseLasts::UntilReleased } else { LeaseLasts::ForTtl },
         request_id_from: if words.contains(&"server-id") {
             RequestIdFrom::Server
         } else {

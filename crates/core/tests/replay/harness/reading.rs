@@ -24,6 +24,13 @@ pub(crate) fn read(table: &LockTable, reading: &str) -> String {
         }
         ["hot", limit] => list(&view.hot(limit.parse().unwrap())),
         ["expiring", limit] => list(&view.expiring(limit.parse().unwrap())),
+        ["hold-limits", name] => {
+            let holders = view.holders(&resource(name), usize::MAX);
+            holders
+                .iter()
+                .map(|held| format!("{}{}", held.owner, field("in", held.hold_remaining_ms)))
+                .collect()
+        }
         ["closures"] => view.closures().iter().map(closure).collect(),
         ["may", who, right, about] => vec![super::access::may(table, who, right, about)],
         ["sessions"] => super::sessions::all(table),

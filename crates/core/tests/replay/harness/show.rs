@@ -280,7 +280,9 @@ fn show_change(change: &ResourceChange, revision: Revision) -> String {
             format!("released token={token}{}", field("closed", *closed_ms))
         }
         ResourceChange::Transferred { token, to } => format!("transferred token={token} to={to}"),
-        ResourceChange::Expired { token } => format!("expired token={token}"),
+        ResourceChange::Expired { token, is_at_hold_limit } => {
+            format!("expired token={token}{}", if *is_at_hold_limit { " at the hold limit" } else { "" })
+        }
         ResourceChange::Forced { token, reason } => format!("forced token={token} reason={reason}"),
         ResourceChange::Abandoned { token } => format!("abandoned token={token}"),
         ResourceChange::TimedOut => "timed out".to_owned(),

@@ -3,7 +3,7 @@
 use super::{EntryContext, from};
 use crate::audit::line::AuditLine;
 use crate::audit::outcome::Action;
-use kunci_api::wire::AUDIT_CELLS_CHANGED;
+use kunci_api::wire::{AUDIT_CELLS_CHANGED, REASON_HOLD_LIMIT};
 use kunci_core::cell::{CellEvent, CellStep};
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_types::{AuditKind, ClosureId, FencingToken, LockMode, Origin, Permits, ResourceScope, WaitEnd};
@@ -98,7 +98,7 @@ fn recorded_as(change: &ResourceChange) -> Option<(AuditKind, &'static str, Opti
         ResourceChange::Queued | ResourceChange::Changed { .. } => return None,
         ResourceChange::Granted { token, .. } => (AuditKind::Granted, "done", Some(*token)),
         ResourceChange::Released { token, .. } => (AuditKind::Released, "done", Some(*token)),
-        ResourceChange::Expired { token } => (AuditKind::Expired, "done", Some(*token)),
+        ResourceChange::Expired { token, .. } => (AuditKind::Expired, "done", Some(*token)),
         ResourceChange::Forced { token, .. } => (AuditKind::Forced, "done", Some(*token)),
         ResourceChange::Abandoned { token } => (AuditKind::Abandoned, "done", Some(*token)),
         ResourceChange::Transferred { token, .. } => (AuditKind::Transferred, "done", Some(*token)),
@@ -120,6 +120,7 @@ fn details(line: &mut AuditLine<'_>, change: &ResourceChange, mode: LockMode) {
             line.number("ttlMs", *ttl_ms);
         }
         ResourceChange::Released { closed_ms, .. } => line.number_if("closedMs", *closed_ms),
+        ResourceChange::Expired { is_at_hold_limit: true, .. } => line.text("reason", REASON_HOLD_LIMIT),
         ResourceChange::Forced { reason, .. } => line.text("reason", reason.as_str()),
         ResourceChange::Transferred { to, .. } => line.text("to", to.as_str()),
         _ => {}

@@ -164,7 +164,7 @@ impl<S: ClientStream> Connection<'_, S> {
                 let wait = match wait {
                     WaitFor::Once => Wait::Try,
                     WaitFor::UpToMs(ms) => Wait::UpToMs(ms),
-                    WaitFor::AsLongAsAllowed => Wait::UpToMs(service.wait_ms_max()),
+                    WaitFor::AsLongAsAllowed => service.wait_without_limit(request_id.as_ref()),
                 };
                 let owner = owner(given);
                 Change::Acquire(

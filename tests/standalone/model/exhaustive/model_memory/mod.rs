@@ -164,7 +164,7 @@ impl<'a> StepChecker<'a> {
                 self.granted(request, lease, requester.lease_id().unwrap().as_bytes()[1].into());
             }
             ResourceChange::Released { token, .. }
-            | ResourceChange::Expired { token }
+            | ResourceChange::Expired { token, .. }
             | ResourceChange::Forced { token, .. }
             | ResourceChange::Abandoned { token }
             | ResourceChange::Transferred { token, .. } => {

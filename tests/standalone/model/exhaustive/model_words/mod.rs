@@ -3,8 +3,8 @@
 use super::{Action, Bound, Fixture, STEP_MS, TTL_MS, WAIT_MS};
 use kunci_core::RequestKey;
 use kunci_core::command::{
-    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, Entry, ForceRelease, OpenResources,
-    Proof, Release, Renew, Renewal, RequestIdFrom, Transfer,
+    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, Entry, ForceRelease, LeaseLasts,
+    OpenResources, Proof, Release, Renew, Renewal, RequestIdFrom, Transfer,
 };
 use kunci_types::{
     Attempt, Caller, CloseFor, ClosureId, FencingToken, LeaseId, LockDelay, LockSet, Owner, Reason,
@@ -74,6 +74,7 @@ impl Bound {
             caller: caller(request),
             owner: owner(request),
             request_id: request_id(),
+            lasts: LeaseLasts::ForTtl,
             request_id_from: RequestIdFrom::Client,
             ttl: Some(Ttl::from_ms(TTL_MS)),
             wait,

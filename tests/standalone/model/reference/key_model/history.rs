@@ -4,8 +4,8 @@
 
 use super::KeyModel;
 use kunci_core::command::{
-    Acquire, AskKeys, CloseResources, Command, Entry, ForceRelease, OpenResources, Provenance, RequestIdFrom,
-    SetPolicy,
+    Acquire, AskKeys, CloseResources, Command, Entry, ForceRelease, LeaseLasts, OpenResources, Provenance,
+    RequestIdFrom, SetPolicy,
 };
 use kunci_core::key::{
     Compare, Compared, KeyLife, KeyOperation, KeyOrder, KeyRange, KeyRequest, KeySelection, Put, Relation,
@@ -125,6 +125,7 @@ impl EntryDraw<'_> {
             caller: Caller::Proven(CallerName::from_log(MAY_FORCE)),
             owner: Owner::from_log(&format!("native-{number}")),
             request_id: RequestId::from_log(&number.to_string()),
+            lasts: LeaseLasts::ForTtl,
             request_id_from: RequestIdFrom::Client,
             ttl: Some(Ttl::from_ms(self.pick(&[1_000, 2_000]))),
             wait: Wait::from_ms(wait_ms),

@@ -1,12 +1,12 @@
 //! What each command does in the reference model.
 
-use super::Reference;
 use super::paths::Path;
+use super::{DAY_MS, Reference};
 use kunci_core::FeatureLevel;
 use kunci_core::command::{Command, SetPolicy};
 use kunci_core::event::EventKind;
 use kunci_core::reply::{AcquireReply, RaiseRevisionReply, Reply, SetPolicyReply};
-use kunci_types::Revision;
+use kunci_types::{ClusterPolicy, Revision};
 
 impl Reference {
     pub(super) fn command(&mut self, command: &Command) -> (Reply, u64) {
@@ -29,12 +29,7 @@ impl Reference {
             Command::SetPolicy(set) => Reply::SetPolicy(self.set_policy(set)),
             Command::RaiseRevision(raise) => Reply::RaiseRevision(self.raise(raise.floor)),
             Command::RaiseFeatureLevel(raise) => {
-                let is_new = self.term == 1 && self.policy_revision == 0;
-                if is_new && self.level < 7 && raise.level.get() >= 7 {
-                    self.policy = kunci_types::ClusterPolicy::of_new_cluster();
-                }
-                self.level = self.level.max(raise.level.get());
-                Reply::RaiseFeatureLevel(FeatureLevel::new(self.level))
+                Reply::RaiseFeatureLevel(self.raise_level(raise.level.get()))
             }
             // Other tests cover these commands, such as the transcripts in `crates/core/tests`.
             Command::ChangeAccess(_)
@@ -57,11 +52,33 @@ impl Reference {
         if let Err(invalid) = set.policy.check() {
             return SetPolicyReply::Invalid(invalid);
         }
+        self.change_policy(set.policy.clone());
+        SetPolicyReply::Changed { policy_revision: Revision::new(self.policy_revision).unwrap() }
+    }
+
+    fn change_policy(&mut self, policy: ClusterPolicy) {
         self.happened_kind(EventKind::PolicyChanged);
-        self.policy = set.policy.clone();
+        self.policy = policy;
         self.policy_revision = self.revision;
         self.hand_on_from("", Path::AfterMoreHolders);
-        SetPolicyReply::Changed { policy_revision: Revision::new(self.policy_revision).unwrap() }
+    }
+
+    fn raise_level(&mut self, level: u32) -> FeatureLevel {
+        let is_new = self.term == 1 && self.policy_revision == 0;
+        let total_hold_ms_max = self.policy.total_hold_ms_max;
+        if is_new && self.level < 7 && level >= 7 {
+            self.policy = ClusterPolicy { total_hold_ms_max, ..ClusterPolicy::of_new_cluster() };
+        }
+        if self.level < 9 && level >= 9 && total_hold_ms_max == DAY_MS {
+            let policy = ClusterPolicy { total_hold_ms_max: 366 * DAY_MS, ..self.policy.clone() };
+            if is_new {
+                self.policy = policy;
+            } else {
+                self.change_policy(policy);
+            }
+        }
+        self.level = self.level.max(level);
+        FeatureLevel::new(self.level)
     }
 
     fn take_over(&mut self) -> Reply {

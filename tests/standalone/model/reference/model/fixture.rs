@@ -3,8 +3,9 @@
 use super::history::{Asked, Shown, Step, Whose, name, policy};
 use super::{Lease, Reference, fence};
 use kunci_core::command::{
-    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, ForceRelease, OpenResources, Proof,
-    RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
+    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, ForceRelease, LeaseLasts,
+    OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom,
+    SetPolicy, Transfer,
 };
 use kunci_core::{FeatureLevel, RequestKey};
 use kunci_types::{
@@ -124,6 +125,7 @@ impl Fixture {
             caller,
             owner,
             request_id: request_id(request),
+            lasts: LeaseLasts::ForTtl,
             request_id_from: if asked.server { RequestIdFrom::Server } else { RequestIdFrom::Client },
             ttl: asked.ttl.map(Ttl::from_ms),
             wait: Wait::from_ms(asked.wait),

@@ -80,7 +80,17 @@ impl Reference {
         let hold_until = self.now + self.policy.total_hold_ms_max;
         let until = hold_until.min(self.now + terms.ttl);
         let unseen = Some((attempt, self.term));
-        self.begin(Lease { terms, token, epoch, since: self.now, until, hold_until, unseen, graced: false })
+        self.begin(Lease {
+            terms,
+            token,
+            epoch,
+            since: self.now,
+            first_since: self.now,
+            until,
+            hold_until,
+            unseen,
+            graced: false,
+        })
     }
 
     /// Makes the events of a grant, and returns its token and its epoch.

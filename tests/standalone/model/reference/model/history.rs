@@ -156,7 +156,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Step> {
         2 => Just(Step::TakeOver),
         4 => (0..9_usize, rarely(8)).prop_map(|(preset, stale)| Step::Policy { preset, stale }),
         1 => prop_oneof![0..50_u64, Just(1 << 53)].prop_map(|by| Step::Raise { by }),
-        1 => proptest::sample::select(&[0, 1, 2, 8][..]).prop_map(Step::Level),
+        2 => proptest::sample::select(&[0, 1, 2, 8, 9, 9][..]).prop_map(Step::Level),
     ]
 }
 

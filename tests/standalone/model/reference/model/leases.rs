@@ -41,6 +41,10 @@ impl Reference {
         })
     }
 
+    pub(super) fn hold_limit(&self, lease: &Lease) -> u64 {
+        if self.level < 9 { lease.hold_until } else { lease.first_since + self.policy.total_hold_ms_max }
+    }
+
     pub(super) fn renew(&mut self, renewal: &Renewal) -> RenewReply {
         let at = match self.prove(&renewal.resource, &renewal.proof) {
             Ok(at) => at,
@@ -51,13 +55,16 @@ impl Reference {
         {
             return RenewReply::OutOfPolicy(out_of_policy);
         }
+        let hold_until = self.hold_limit(&self.leases[at]);
+        self.reach_if(hold_until != self.leases[at].hold_until, Path::RenewedUnderOtherLimit);
         let lease = &mut self.leases[at];
         let ttl = renewal.ttl.map_or(lease.terms.ttl, Ttl::as_ms);
         let wanted = self.now + ttl;
-        let until = lease.until.max(wanted.min(lease.hold_until));
+        let until = lease.until.max(wanted.min(hold_until));
         if until <= self.now {
             return RenewReply::NotHolder(NotHolder::Ended(LeaseEnd::Expired));
         }
+        lease.hold_until = hold_until;
         if wanted <= lease.hold_until || until > lease.until {
             lease.graced = false;
         }
@@ -164,7 +171,7 @@ impl Reference {
         self.end(old, &ResourceChange::Transferred { token: fence(old.token), to: terms.owner.clone() });
         self.remember(&terms, arguments(transfer), State::Granted);
         let (token, epoch) = self.announce(&terms, None);
-        let (wanted, hold_until) = (self.now + terms.ttl, old.hold_until);
+        let (wanted, hold_until) = (self.now + terms.ttl, self.hold_limit(old));
         let until = wanted.min(hold_until.max(old.until));
         self.reach_if(locks.is_several(), Path::TransferOfSeveral);
         self.reach_if(epoch != token, Path::TransferBesideOthers);
@@ -177,6 +184,7 @@ impl Reference {
             token,
             epoch,
             since: self.now,
+            first_since: if self.level < 9 { self.now } else { old.first_since },
             until,
             hold_until,
             unseen: None,

@@ -27,6 +27,8 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+const DAY_MS: u64 = 24 * 3_600_000;
+
 /// All locks, queues and records.
 #[derive(Clone, Default)]
 pub(crate) struct Reference {
@@ -77,6 +79,8 @@ struct Lease {
     epoch: u64,
     since: u64,
     until: u64,
+    /// From when the hold limit counts: the first grant, which from level 9 on a transfer keeps.
+    first_since: u64,
     hold_until: u64,
     /// The call that is to receive the grant, and the leader's term at the time. `None` once the holder is known to have the
     /// grant.

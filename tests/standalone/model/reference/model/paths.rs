@@ -31,6 +31,8 @@ paths! {
     TransferRepeatedLate, TransferReused, TransferClosed, TransferOverLimit,
 
     StaysClosed, HeldLongEnough, CloseOutOfPolicy, ClosedCountsAsLease, ClosureReplaced, ClosureIdTaken,
+
+    RenewedUnderOtherLimit,
 }
 
 impl Reference {

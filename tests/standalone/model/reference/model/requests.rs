@@ -58,7 +58,9 @@ impl Reference {
         let Acquire { locks, attempt, .. } = acquire;
         let ttl = acquire.ttl.map_or(self.policy.ttl_ms_default, Ttl::as_ms);
         self.policy.check_ttl(Ttl::from_ms(ttl)).map_err(AcquireRefusal::OutOfPolicy)?;
-        self.policy.check_wait(acquire.wait).map_err(AcquireRefusal::OutOfPolicy)?;
+        if self.level < 9 {
+            self.policy.check_wait(acquire.wait).map_err(AcquireRefusal::OutOfPolicy)?;
+        }
         self.policy.check_lock_delay(acquire.lock_delay).map_err(AcquireRefusal::OutOfPolicy)?;
         if let Some(in_force) = self.other_mode(locks) {
             return Err(AcquireRefusal::OtherMode { in_force });
@@ -100,8 +102,13 @@ impl Reference {
                     .map_err(AcquireRefusal::OverLimit)?;
                 let (place, call) = (self.revision + 1, Call::Open { attempt: *attempt, term: self.term });
                 self.happened(&terms, &ResourceChange::Queued, None);
-                let waiting =
-                    Waiting { terms: terms.clone(), place, since: self.now, until: self.now + wait, call };
+                let waiting = Waiting {
+                    terms: terms.clone(),
+                    place,
+                    since: self.now,
+                    until: self.now + wait.min(1 << 52),
+                    call,
+                };
                 self.remember(&terms, arguments(acquire), State::Waiting(Box::new(waiting)));
                 Ok(AcquireReply::Queued)
             }

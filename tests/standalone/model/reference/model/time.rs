@@ -47,7 +47,8 @@ impl Reference {
                 self.delays.remove(at);
                 self.hand_on(lease.terms.locks.resources(), Path::AfterDelay);
             } else {
-                self.end(&lease, &ResourceChange::Expired { token: fence(lease.token) });
+                let is_at_hold_limit = lease.until >= lease.hold_until;
+                self.end(&lease, &ResourceChange::Expired { token: fence(lease.token), is_at_hold_limit });
             }
         }
     }

@@ -1,6 +1,6 @@
 //! What can be read of a resource in the reference model.
 
-use super::{Call, Delay, Lease, Reference, State, Waiting, fence};
+use super::{Call, DAY_MS, Delay, Lease, Reference, State, Waiting, fence};
 use kunci_core::key::ViewOf;
 use kunci_core::reply::HeldBy;
 use kunci_core::view::{HeldView, ResourceStatus, WaiterView};
@@ -68,6 +68,7 @@ impl Reference {
             mode: lease.terms.locks.mode(),
             remaining_ms: lease.until - self.now,
             held_ms: self.now - lease.since,
+            hold_remaining_ms: Some(self.hold_limit(lease).max(lease.until) - self.now),
             ttl_ms: lease.terms.ttl,
             metadata: lease.terms.metadata.clone(),
         };
@@ -81,7 +82,8 @@ impl Reference {
             resource_count: waiting.terms.locks.resources().len() as u64,
             position,
             waited_ms: self.now - waiting.since,
-            wait_remaining_ms: waiting.until - self.now,
+            wait_remaining_ms: (waiting.until - self.now).min(366 * DAY_MS),
+            is_key: false,
             attached: matches!(waiting.call, Call::Open { .. }),
         };
         (1..).zip(self.waiters(resource)).map(view).collect()

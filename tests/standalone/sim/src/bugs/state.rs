@@ -44,6 +44,13 @@ pub(super) static ALL: &[InjectedBug] = &[
         begin: || injected::inject(Bug::LastFirst),
     },
     InjectedBug {
+        name: "wait_ends_at_policy_max",
+        what: "a wait times out at the policy's `waitMsMax`, so its client goes to the back of the queue",
+        breaks: &["s6_long_waits"],
+        aim: |plan| plan.storm = Duration::from_secs(1),
+        begin: || injected::inject(Bug::WaitEndsAtPolicyMax),
+    },
+    InjectedBug {
         name: "grace_without_bound",
         what: "a new leader gives every lease an hour",
         breaks: &["s8_reads", "l1_hand_over", "every_answer", "l3_waiters_leave"],

@@ -327,7 +327,7 @@ impl CellLedger {
         let Requester::Request { request, .. } = requester else { return };
         let quarter = quarter_of(resource.as_str());
         self.waiting.remove(request);
-        if let ResourceChange::Expired { token } = change {
+        if let ResourceChange::Expired { token, .. } = change {
             self.expired_us.insert(token.get(), now_us(sim));
         }
         match change {

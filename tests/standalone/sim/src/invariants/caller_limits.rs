@@ -46,7 +46,7 @@ fn lease_counts(case: &Evidence<'_>) -> BTreeMap<u64, u64> {
             ResourceChange::Granted { .. } => drop(held.insert(revision)),
             ResourceChange::Released { token, .. }
             | ResourceChange::Transferred { token, .. }
-            | ResourceChange::Expired { token }
+            | ResourceChange::Expired { token, .. }
             | ResourceChange::Forced { token, .. }
             | ResourceChange::Abandoned { token } => drop(held.remove(&token.get())),
             ResourceChange::Changed { .. }

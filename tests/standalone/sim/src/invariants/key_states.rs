@@ -27,7 +27,7 @@ impl KeyStates {
                     holders.insert(token.get(), shown(token.get()));
                 }
                 ResourceChange::Released { token, .. }
-                | ResourceChange::Expired { token }
+                | ResourceChange::Expired { token, .. }
                 | ResourceChange::Forced { token, .. }
                 | ResourceChange::Abandoned { token }
                 | ResourceChange::Transferred { token, .. } => drop(holders.remove(&token.get())),

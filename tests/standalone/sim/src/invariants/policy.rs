@@ -120,10 +120,10 @@ impl<'a> Policies<'a> {
 }
 
 impl Limits {
-    fn allow(&self, op: &Operation) -> bool {
+    fn allow(&self, op: &Operation, limits_waits: bool) -> bool {
         let Operation::Acquire { ttl_ms, wait_ms, delay_ms, .. } = op else { return true };
         (self.ttl_ms.0..=self.ttl_ms.1).contains(ttl_ms)
-            && *wait_ms <= self.wait_ms
+            && (!limits_waits || *wait_ms <= self.wait_ms)
             && *delay_ms <= self.delay_ms
     }
 }
@@ -168,6 +168,7 @@ fn wrongly_decided(case: &Evidence<'_>, policies: &Policies<'_>) -> Vec<Violatio
         reached = (*revision).max(reached);
         *revision = reached;
     }
+    let plan = case.plan;
     let decided = case.calls().iter().filter_map(|call| {
         let Operation::Acquire { owner, request, .. } = &call.op else { return None };
         let is_only = requests.get(&(owner.as_str(), request.as_str())) == Some(&1);
@@ -183,11 +184,15 @@ fn wrongly_decided(case: &Evidence<'_>, policies: &Policies<'_>) -> Vec<Violatio
         let limits = policies.between(from, until)?;
         let refused = matches!(&parsed, ParsedAnswer::Refused(refused) if refused.code == "out_of_policy");
         let is_timed_out = matches!(&parsed, ParsedAnswer::Refused(refused) if refused.code == "timed_out");
-        if refused && limits.iter().all(|limits| limits.allow(&call.op)) {
+        // Only a cluster with old data is at a feature level that limits waits, and an upgrade raises it at some time.
+        if refused && limits.iter().all(|limits| limits.allow(&call.op, plan.has_old_data)) {
             return Some(Violation::new("refused as out of policy, and every policy allowed it", &[call]));
         }
         // A node may time out a request before it is proposed, and then no policy decided it.
-        if !refused && !is_timed_out && !limits.iter().any(|limits| limits.allow(&call.op)) {
+        if !refused
+            && !is_timed_out
+            && !limits.iter().any(|limits| limits.allow(&call.op, plan.always_limits_waits()))
+        {
             return Some(Violation::new("taken, though no policy allowed it", &[call]));
         }
         None

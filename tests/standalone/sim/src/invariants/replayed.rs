@@ -128,7 +128,7 @@ impl<'a> ReplayedResource<'a> {
                 self.leases.remove(&token.get());
                 self.stays_closed.extend(closed_ms.map(|ms| (event.mode, event.at_ms + ms)));
             }
-            ResourceChange::Expired { token } | ResourceChange::Forced { token, .. } => {
+            ResourceChange::Expired { token, .. } | ResourceChange::Forced { token, .. } => {
                 self.leases.remove(&token.get());
                 // A Redis or etcd key has no request, and leaves no lock-delay.
                 let delay = event.request.is_some().then_some((event.mode, event.at_ms + LOCK_DELAY_MS_MAX));

@@ -56,7 +56,7 @@ pub(super) fn reads(case: &Evidence<'_>) -> Vec<Violation> {
         let ZnodeHeard::Response { asked_us, zxid, read: Some((path, shown)), .. } = heard else {
             return false;
         };
-        (!case.has_local_reads && case.revision_before(*asked_us) > Some(*zxid))
+        (!case.plan.has_local_reads && case.revision_before(*asked_us) > Some(*zxid))
             || (case.committed.is_whole(0, *zxid) && !case.znodes.allows(path, *zxid, shown))
     });
     wrong.map(|heard| Violation::new(format!("{heard:?} is stale or wrong"), &[])).collect()

@@ -129,9 +129,15 @@ impl Simulation {
 
     /// Sets the default policy. Asks again until a leader answers.
     pub async fn reset_policy(&self) {
-        let set = |replica: Replica| async move {
+        self.set_policy(&ClusterPolicy::default()).await;
+    }
+
+    /// Replaces the policy, and returns when the leader has done so.
+    pub(crate) async fn set_policy(&self, policy: &ClusterPolicy) {
+        let set = |replica: Replica| {
             let replaces = replica.local_view(|table| table.view().policy_revision()).value;
-            replica.propose(Command::SetPolicy(SetPolicy::new(replaces, ClusterPolicy::default()))).await
+            let command = Command::SetPolicy(SetPolicy::new(replaces, policy.clone()));
+            async move { replica.propose(command).await }
         };
         while self.ask_leader(set).await.is_none() {}
     }

@@ -11,7 +11,7 @@ use crate::replication::Replication;
 use crate::snapshot_store::SnapshotStore;
 use crate::state_machine::StateMachine;
 use crate::submit::Submitted;
-use kunci_core::command::{Acquire, Command, Proof, Release, Renew, Renewal, RequestIdFrom};
+use kunci_core::command::{Acquire, Command, LeaseLasts, Proof, Release, Renew, Renewal, RequestIdFrom};
 use kunci_core::reply::{AcquireReply, Grant, Reply};
 use kunci_replica::{BatchLimits, Member, NodeVersion, ReplicaConfig};
 use kunci_types::{
@@ -130,6 +130,7 @@ pub(crate) fn acquire(client: u8, wait: Wait) -> Acquire {
         caller: Caller::Unproven(owner.clone()),
         request_id: RequestId::parse(owner.as_str()).unwrap(),
         owner,
+        lasts: LeaseLasts::ForTtl,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(Ttl::from_ms(30_000)),
         wait,

@@ -33,7 +33,7 @@ impl CellLedger {
             }
             _ => self.check_may_change(sim, quarter_of(name), name),
         }
-        if let ResourceChange::Expired { token } = change {
+        if let ResourceChange::Expired { token, .. } = change {
             self.expired_us.insert(token.get(), now_us(sim));
         }
         let after = event.of_key(&KeySelection::One(resource.clone())).and_then(|change| change.after);
