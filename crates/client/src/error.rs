@@ -63,7 +63,7 @@ pub enum ErrorKind {
     },
     /// The wait was over before the resource was free.
     TimedOut,
-    /// The request was cancelled by its id, or dropped from the queue.
+    /// The request was cancelled by its id. With a request id of your own, it may also have been dropped from the queue.
     Cancelled,
     /// The lease has ended. For an acquire: before the caller got the lock.
     LeaseEnded(Ending),
@@ -191,6 +191,12 @@ impl Error {
     pub fn is_not_free(&self) -> bool {
         use ErrorKind::{Held, LockDelay, ResourceClosed, WaitersAhead};
         matches!(self.kind(), Held { .. } | LockDelay(_) | ResourceClosed { .. } | WaitersAhead { .. })
+    }
+
+    /// Whether no server could be reached, or none could decide for now.
+    pub(crate) fn is_temporary(&self) -> bool {
+        use ErrorKind::{Refused, Unavailable, Unreachable};
+        matches!(self.kind(), Unreachable | Unavailable(_) | Refused(Code::RateLimited))
     }
 
     /// Whether the resource isn't free because its last holder has finished, and has

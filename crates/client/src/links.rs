@@ -28,6 +28,7 @@ use crate::protocol::wire::Transient;
 use choice::{Candidate, Health, LinkId, choose};
 use cluster_view::ClusterView;
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use kunci_api::wire::Applied;
 use kunci_process::Moment;
 use link::Link;
 use link_status::Source;
@@ -102,6 +103,18 @@ pub(crate) enum AttemptOutcome {
     Failed(CallError),
     /// Every connection has been tried.
     NoneLeft,
+}
+
+impl AttemptOutcome {
+    /// Whether the attempt may have taken effect, although its outcome doesn't say so.
+    pub(crate) fn may_be_applied(&self) -> bool {
+        match self {
+            Self::Transient(transient) => transient.problem.applied == Applied::Unknown,
+            Self::Decided(Decision::Refused(problem), _) => problem.applied == Applied::Unknown,
+            Self::Failed(error) => !matches!(error, CallError::NotSent(_)),
+            Self::Decided(..) | Self::NoneLeft => false,
+        }
+    }
 }
 
 impl Links {
@@ -205,6 +218,24 @@ impl Links {
     /// Whether a node has ever answered the hello of a connection.
     pub(crate) fn were_welcomed(&self) -> bool {
         self.0.cluster_view.has_connected.load(Ordering::Relaxed)
+    }
+
+    /// Whether a node has ever answered, on either protocol. Until then the addresses may lead to no cluster at all.
+    pub(crate) fn have_answered(&self) -> bool {
+        match &self.0.peers {
+            Peers::Lines(..) => self.were_welcomed(),
+            Peers::Http(servers) => servers.iter().any(HttpServer::has_answered),
+        }
+    }
+
+    /// Whether no connection will ever work again, because their runtime has shut down.
+    pub(crate) fn have_ended(&self) -> bool {
+        self.0.all().iter().all(|link| link.has_ended())
+    }
+
+    /// Makes broken connections connect every second for a while, because a waiter has to be back soon after an outage.
+    pub(crate) fn connect_often(&self) {
+        self.0.cluster_view.record_absent_waiter();
     }
 
     /// The number of connections that a request may try.

@@ -7,7 +7,6 @@ use crate::fake::{A, B, C, Fake, NodeCondition, RequestFault};
 use kunci_api::wire::Code;
 use kunci_api::wire::native::{Acquire, Op, Request, WaitFor};
 use kunci_client::{Certainty, Client, Error, ErrorKind, HeldLock, Retry, State, Status};
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -24,10 +23,6 @@ fn acquires(fake: &Fake) -> Vec<Acquire> {
         _ => None,
     });
     acquires.collect()
-}
-
-fn request_ids(fake: &Fake) -> BTreeSet<String> {
-    acquires(fake).into_iter().map(|acquire| acquire.request_id.unwrap().to_string()).collect()
 }
 
 fn waits(client: &Client, wait: Duration) -> JoinHandle<Result<HeldLock, Error>> {
@@ -121,7 +116,7 @@ async fn a_lost_answer_to_a_short_wait_is_asked_for_again_in_time() {
     assert_eq!(waits(&client, s(1)).await.unwrap().unwrap().token().get(), 1);
 }
 
-/// A wait longer than the policy allows is refused, not shortened.
+/// At feature level 8, a wait longer than the policy allows is refused, not shortened.
 #[tokio::test(start_paused = true)]
 async fn a_wait_out_of_policy_is_refused() {
     let fake = Fake::three();
@@ -152,7 +147,7 @@ async fn try_timed_wait_and_unlimited_wait_differ_and_a_wait_of_zero_is_invalid(
     let waits: Vec<_> = acquires(&fake).into_iter().map(|acquire| acquire.wait).collect();
     assert_eq!(waits[..2], [WaitFor::Once, WaitFor::UpToMs(5_000)]);
     assert_eq!(waits[2..], [WaitFor::AsLongAsAllowed; 4]);
-    assert_eq!(request_ids(&fake).len(), 6, "each has its own");
+    assert_eq!(fake.request_ids().len(), 6, "each has its own");
 }
 
 /// The connection of a waiter breaks; it comes back with the same request id and keeps its place.
@@ -179,7 +174,7 @@ async fn a_waiter_whose_connection_breaks_keeps_its_place() {
     assert!(!second.is_finished());
     first.release().await.unwrap();
     assert!(second.await.unwrap().unwrap().token().get() > 2);
-    assert_eq!(request_ids(&fake).len(), 2);
+    assert_eq!(fake.request_ids().len(), 2);
 }
 
 /// The node hangs while a request waits through it; the same request goes on through another.
@@ -196,7 +191,7 @@ async fn a_waiter_leaves_a_node_that_has_fallen_silent() {
     fake.until("it asks B", |fake| fake.fixture().seen.iter().any(|seen| seen.node == B)).await;
     assert!(turned_at.elapsed() < s(6), "within the waiter grace: {:?}", turned_at.elapsed());
     drop(waiting.await.unwrap().unwrap());
-    assert_eq!(request_ids(&fake).len(), 1);
+    assert_eq!(fake.request_ids().len(), 1);
 }
 
 /// A lost answer is no failure: the same request id brings the same grant.
@@ -213,7 +208,7 @@ async fn an_unknown_outcome_is_resolved_by_the_same_request_id() {
         fake.next(Op::Acquire, fate);
         let lock = client.lock("r").ttl(s(10)).try_acquire().await.unwrap();
         assert_eq!(lock.token().get(), 1, "granted once at {fate:?}");
-        assert_eq!(request_ids(&fake).len(), 1);
+        assert_eq!(fake.request_ids().len(), 1);
         lock.release().await.unwrap();
         assert_eq!(fake.holder("r"), None);
     }
@@ -236,7 +231,7 @@ async fn a_grant_that_comes_late_is_the_lock() {
     fake.fixture().delay = Duration::from_millis(2_300);
     let client = fake.client().await;
     let lock = client.lock("r").ttl(s(10)).try_acquire().await.unwrap();
-    assert_eq!((request_ids(&fake).len(), lock.token().get()), (1, 1));
+    assert_eq!((fake.request_ids().len(), lock.token().get()), (1, 1));
     lock.release().await.unwrap();
     assert_eq!(fake.holder("r"), None);
 }
@@ -412,7 +407,7 @@ async fn an_acquire_that_may_have_been_applied_is_never_called_failed() {
     let fake = Fake::one();
     let client = fake.client().await;
     fake.next(Op::Acquire, RequestFault::AnswerSwallowed);
-    let acquiring = tokio::spawn(client.lock("r").acquire());
+    let acquiring = waits(&client, s(1));
     fake.until("granted", |fake| fake.holder("r").is_some()).await;
     fake.kill(A);
     let error = acquiring.await.unwrap().unwrap_err();
@@ -439,12 +434,12 @@ async fn an_acquire_is_unreachable_only_after_as_many_tries_as_connections() {
     drop(client.lock("r").acquire().await.unwrap());
 }
 
-/// Every server hangs. An acquire that may have been sent still ends, with an unknown outcome.
+/// Every server hangs. With `through_outages`, even an acquire that may have been sent ends before its wait does.
 #[tokio::test(start_paused = true)]
 async fn an_acquire_ends_when_every_server_hangs() {
     for weather in [NodeCondition::Mute, NodeCondition::Blackhole] {
         let fake = Fake::three();
-        let client = fake.client().await;
+        let client = fake.builder().through_outages(s(0)).connect([A, B, C]).await.unwrap();
         fake.all(&weather);
         for request in [client.lock("r"), client.lock("r").wait(s(60))] {
             let began_at = Instant::now();
@@ -487,7 +482,7 @@ async fn an_election_is_waited_for() {
     sleep(s(3)).await;
     fake.lead(C);
     drop(acquiring.await.unwrap().unwrap());
-    assert_eq!(request_ids(&fake).len(), 1);
+    assert_eq!(fake.request_ids().len(), 1);
     // After the retry timeout it returns an error.
     fake.all(&NodeCondition::Refuses("no_leader"));
     let began_at = Instant::now();
@@ -531,7 +526,7 @@ async fn a_redirect_to_a_dead_leader_is_an_election_that_is_waited_for() {
     sleep(s(1)).await;
     fake.weather(B, NodeCondition::Fine);
     drop(acquiring.await.unwrap().unwrap());
-    assert!(request_ids(&fake).len() <= 2, "the same request went on");
+    assert!(fake.request_ids().len() <= 2, "the same request went on");
 }
 
 /// Redirects are followed to any address, and never in a circle.

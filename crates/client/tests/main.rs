@@ -10,4 +10,5 @@ mod hooks;
 mod keeping;
 mod kinds;
 mod new_leader;
+mod outages;
 mod sessions;

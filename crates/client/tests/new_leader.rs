@@ -54,7 +54,8 @@ async fn the_try_at_the_old_leader_has_an_unknown_outcome() {
     let (fake, client) = in_term_7(&[A, B, C]).await;
     fake.all(&NodeCondition::Refuses("overloaded"));
     fake.weather(A, NodeCondition::Mute);
-    let acquiring = begin_acquire(&client).await;
+    let acquiring = tokio::spawn(client.lock("r").try_acquire());
+    sleep(AT_ONCE).await;
 
     fake.announce(&[B, C], B, 8).await;
 

@@ -107,7 +107,7 @@ impl Target {
         builder: ClientBuilder,
         retry_timeout: Duration,
     ) -> Result<Client, Failure> {
-        let builder = builder.retry_timeout(retry_timeout).through_outages(retry_timeout);
+        let builder = builder.retry_timeout(retry_timeout).retry_unreachable(retry_timeout);
         builder.build(self.endpoints.addresses()).map_err(Failure::from)
     }
 

@@ -55,6 +55,7 @@ pub struct ClientBuilder {
     owner: Option<String>,
     retry_timeout: Duration,
     outage: Duration,
+    keeps_waiters: bool,
     answer_within: Option<Duration>,
     clock: LeaseClock,
     network: Network,
@@ -81,6 +82,7 @@ impl Default for ClientBuilder {
             owner: None,
             retry_timeout: RETRY_TIMEOUT_DEFAULT,
             outage: Duration::ZERO,
+            keeps_waiters: true,
             answer_within: None,
             clock: LeaseClock::Boot(BootClock::current()),
             network: Network::current(),
@@ -104,15 +106,26 @@ impl ClientBuilder {
 
     /// How long a request is repeated while servers answer that they can't decide, as
     /// during an election or without a quorum. The default is 5 s. An acquire that gets no answer fails this long after its
-    /// wait, or 5 s after it if that is later.
+    /// wait, or 5 s after it if that is later. Zero turns retries off. An acquire that may be in the queue goes on at least until
+    /// its wait is over.
     pub fn retry_timeout(mut self, retry_timeout: Duration) -> Self {
         self.retry_timeout = retry_timeout;
         self
     }
 
-    /// How long an acquire goes on, under its request id, while no server can be reached at all, as when a single node
-    /// restarts. By default it fails once every connection was tried.
-    pub fn through_outages(mut self, outage: Duration) -> Self {
+    /// Limits how long an acquire goes on, under its request id, while no server can be reached at all. While servers can't
+    /// decide, the [retry timeout](Self::retry_timeout) is then the limit.
+    ///
+    /// By default an acquire that may be in the queue goes on through both until its wait is over, and any other request fails
+    /// once every connection was tried.
+    pub fn through_outages(self, outage: Duration) -> Self {
+        Self { outage, keeps_waiters: false, ..self }
+    }
+
+    /// Repeats each request for this long while no server can be reached. An acquire that may be in the queue still goes on
+    /// until its wait is over.
+    #[doc(hidden)]
+    pub fn retry_unreachable(mut self, outage: Duration) -> Self {
         self.outage = outage;
         self
     }
@@ -251,6 +264,7 @@ impl ClientBuilder {
                 retry: RetrySettings {
                     timeout: self.retry_timeout,
                     outage: self.outage,
+                    keeps_waiters: self.keeps_waiters,
                     failures: FailureReport::default(),
                 },
                 clock: self.clock,

@@ -13,11 +13,16 @@ use kunci_api::wire::native::AnnouncedLeader;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
 use tokio::sync::{Notify, mpsc, watch};
+use tokio::time::Instant;
 
 /// The most reports of ended leases that wait for the task that renews leases. If a report is dropped, the lease's next renewal
 /// shows the end. All leases of a session may be reported at once.
 const ENDED_MAX: usize = 100_000;
+
+/// How long a waiter counts as absent from its queue after a failed try. Its next try fails sooner, even at a silent node.
+const WAITER_ABSENT_FOR: Duration = Duration::from_secs(5);
 
 /// The server's answer to the client's hello.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -63,6 +68,8 @@ struct KnownCluster {
     members: Option<Vec<String>>,
     /// How often the client has moved to another cluster.
     moves: u64,
+    /// When a try of an acquire that keeps waiting last failed.
+    waiter_failed_at: Option<Instant>,
 }
 
 impl ClusterView {
@@ -233,6 +240,15 @@ impl ClusterView {
         let mut facts = self.facts();
         facts.up = facts.up.saturating_sub(1);
         facts.leader.take_if(|leader| **leader == *address);
+    }
+
+    pub(super) fn record_absent_waiter(&self) {
+        self.facts().waiter_failed_at = Some(kunci_process::now());
+    }
+
+    /// Whether an acquire is trying to get back into its queue.
+    pub(super) fn has_absent_waiter(&self) -> bool {
+        self.facts().waiter_failed_at.is_some_and(|at| kunci_process::since(at) < WAITER_ABSENT_FOR)
     }
 
     pub(super) fn leader(&self) -> Option<Arc<str>> {

@@ -69,6 +69,11 @@ impl Link {
         self.status.health()
     }
 
+    /// Whether its task is gone.
+    pub(super) fn has_ended(&self) -> bool {
+        self.orders.is_closed()
+    }
+
     pub(super) fn is_native(&self) -> bool {
         self.connects.is_none()
     }

@@ -10,7 +10,7 @@ mod unrenewed;
 use crate::cells::CellClient;
 use crate::cells::cancel::UnclaimedGrant;
 use crate::context::ClientContext;
-use crate::error::{Certainty, Error};
+use crate::error::{Certainty, Error, ErrorKind};
 use crate::keeper::grant::{GrantedLease, LeaseNames};
 use crate::keeper::{KeeperCommand, renew};
 use crate::lease::renewer::{Failure, LeaseTime, Renewal};
@@ -59,6 +59,14 @@ impl Wait {
         let Self::UpTo(all) = self else { return Some(self) };
         let left = all.saturating_sub(waited);
         (left >= Duration::from_millis(1)).then_some(Self::UpTo(left))
+    }
+
+    fn for_request(self) -> WaitFor {
+        match self {
+            Self::Try => WaitFor::Once,
+            Self::UpTo(wait) => WaitFor::UpToMs(as_ms(wait).max(1)),
+            Self::NoLimit => WaitFor::AsLongAsAllowed,
+        }
     }
 }
 
@@ -118,7 +126,13 @@ pub(crate) fn acquire<'a>(
                         decided.sent_at,
                     )?
                 }
-                None => hand_out(context, wanted, &grant, &mut decided).await?,
+                None => match hand_out(context, wanted, &grant, &mut decided).await {
+                    Err(error) if asking.outlasts(&error) => {
+                        asking.unconfirmed = Some(decided.open.into_request_id());
+                        continue;
+                    }
+                    handed_out => handed_out?,
+                },
             };
             decided.open.close();
             match handed_out {
@@ -173,6 +187,10 @@ struct AcquireLoop<'a> {
     ttl: Option<Ttl>,
     plan: SessionPlan,
     has_lost_session: bool,
+    /// Whether an earlier request of this acquire may have been in a queue. The next one then outlasts outages from its start.
+    was_queued: bool,
+    /// A request to repeat, because an outage has kept its grant from being renewed.
+    unconfirmed: Option<RequestId>,
 }
 
 impl<'a> AcquireLoop<'a> {
@@ -190,6 +208,8 @@ impl<'a> AcquireLoop<'a> {
             ttl,
             plan: SessionPlan::Outside,
             has_lost_session: false,
+            was_queued: false,
+            unconfirmed: None,
         }
     }
 
@@ -213,7 +233,7 @@ impl<'a> AcquireLoop<'a> {
     async fn next(&mut self) -> Result<(Box<GrantBody>, DecidedAcquire<'a>), Error> {
         loop {
             self.wait_left().ok_or_else(Error::timed_out)?;
-            let request_id = match &self.wanted.request_id {
+            let request_id = match self.unconfirmed.as_ref().or(self.wanted.request_id.as_ref()) {
                 Some(given) => given.clone(),
                 None => self.context.request_ids.next(self.asked_at)?,
             };
@@ -233,6 +253,15 @@ impl<'a> AcquireLoop<'a> {
             }
             self.begin_anew(Error::refused(*problem)).await?;
         }
+    }
+
+    /// Whether the wait goes on although the first renewal of its grant has failed with this error.
+    fn outlasts(&mut self, error: &Error) -> bool {
+        self.asked_at = self.context.clock.now();
+        self.was_queued = true;
+        error.is_temporary()
+            && self.context.retry.keeps_waiters
+            && self.wait_left().is_some_and(|wait| wait != Wait::Try)
     }
 
     /// The rest of the caller's wait; `None` when it is over.
@@ -277,14 +306,31 @@ impl<'a> AcquireLoop<'a> {
 
     /// Prepares to go on under a new request id, unless the error ends the whole wait.
     async fn begin_anew(&mut self, refused: Error) -> Result<(), Error> {
-        if self.wanted.request_id.is_some() || !may_begin_anew(self.wanted.wait, &refused) {
+        if self.wanted.request_id.is_some() || !self.may_begin_anew(&refused) {
             return Err(refused);
         }
+        self.was_queued = true;
         if self.context.clock.now().since(self.asked_at) < PAUSE {
             sleep(PAUSE).await;
         }
         self.asked_at = self.context.clock.now();
         Ok(())
+    }
+
+    /// Whether the caller's wait goes on under a new request id after this error response.
+    fn may_begin_anew(&self, refused: &Error) -> bool {
+        match (self.wanted.wait, refused.kind()) {
+            (Wait::Try, _) => false,
+            // At feature level 8, the policy's longest wait is over.
+            (Wait::NoLimit, ErrorKind::TimedOut) => true,
+            // The lease was granted while no connection was up, and has ended since.
+            (_, ErrorKind::LeaseEnded(_)) => true,
+            // The request was dropped while no connection was up. A cancel that reaches a waiting request isn't a repeated answer.
+            (_, ErrorKind::Cancelled) => {
+                self.was_queued && refused.problem().is_some_and(|problem| problem.repeated == Some(true))
+            }
+            _ => false,
+        }
     }
 
     fn request(&self, request_id: &RequestId, wait: Wait, session: Option<&Session>) -> Request {
@@ -294,28 +340,12 @@ impl<'a> AcquireLoop<'a> {
                 owner: self.wanted.owner.clone(),
                 request_id: request_id.clone(),
                 ttl: self.ttl.filter(|_| session.is_none()),
-                wait: match wait {
-                    Wait::Try => WaitFor::Once,
-                    Wait::UpTo(wait) => WaitFor::UpToMs(as_ms(wait).max(1)),
-                    Wait::NoLimit => WaitFor::AsLongAsAllowed,
-                },
+                wait: wait.for_request(),
                 lock_delay: LockDelay::from_ms(as_ms(self.wanted.lock_delay)),
                 metadata: self.wanted.metadata.clone(),
             },
             session.map(|session| session.proof),
         )
-    }
-}
-
-/// Whether the caller's wait goes on under a new request id after this error response.
-fn may_begin_anew(wait: Wait, refused: &Error) -> bool {
-    use crate::error::ErrorKind::{LeaseEnded, TimedOut};
-    match (wait, refused.kind()) {
-        // The policy's longest wait is over.
-        (Wait::NoLimit, TimedOut) => true,
-        // The lease was granted while no connection was up, and has ended since.
-        (Wait::NoLimit | Wait::UpTo(_), LeaseEnded(_)) => true,
-        _ => false,
     }
 }
 

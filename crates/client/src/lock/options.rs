@@ -5,6 +5,7 @@ use crate::error::Error;
 use crate::lease::timing::Timing;
 use crate::lock::acquire::{self, LockSpec, Wait};
 use crate::lock::held::HeldLock;
+use crate::protocol::request::NO_LIMIT_MS;
 use kunci_types::{
     InvalidPermits, InvalidText, LockMode, LockSet, Metadata, Owner, Permits, RequestId, ResourceName,
 };
@@ -68,6 +69,7 @@ impl Options {
                     "a wait of {wait:?}: use try_acquire to not wait at all"
                 )));
             }
+            Some(wait) if wait >= Duration::from_millis(NO_LIMIT_MS) => Wait::NoLimit,
             Some(wait) => Wait::UpTo(wait),
         };
         Ok(LockSpec {
@@ -139,6 +141,8 @@ impl LockRequest {
     }
 
     /// The longest wait, at least 1 ms. By default there is no limit. Use `try_acquire` not to wait.
+    ///
+    /// Once the request may be in the queue, it keeps its place for all of this time, through every outage of the cluster.
     pub fn wait(mut self, wait: Duration) -> Self {
         self.options.wait = Some(wait);
         self
@@ -171,7 +175,8 @@ impl LockRequest {
 
     /// The request id, 1 to 128 bytes, in place of a random one. A request with the same id and owner gets the same
     /// grant or place in the queue, even from another process. So never use one id for two acquires, and keep it as
-    /// secret as a lease id. With it, a wait without limit ends at the policy's longest wait.
+    /// secret as a lease id. With it, the acquire ends when the cluster has dropped the request, because it can't go on
+    /// under another id.
     ///
     /// When such an acquire is dropped or its outcome is unknown, it leaves the queue as any other does. But a grant
     /// that came first isn't released: a repeated request gets it, or it expires.
@@ -198,11 +203,12 @@ impl LockRequest {
     /// - [`Refused`](crate::ErrorKind::Refused) with [`OverLimit`](crate::Code::OverLimit),
     ///   [`OtherMode`](crate::Code::OtherMode) or [`BestEffort`](crate::Code::BestEffort) if a limit is reached,
     ///   the resource is used in another mode, or the cluster is best effort and the client doesn't accept that.
-    /// - [`Cancelled`](crate::ErrorKind::Cancelled) if the request was cancelled, or dropped from the queue.
+    /// - [`Cancelled`](crate::ErrorKind::Cancelled) if somebody else has cancelled the request.
     /// - [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if the lease ended before the lock could be returned.
     /// - [`Closed`](crate::ErrorKind::Closed) if the client is closed, and
     ///   [`NoRandomness`](crate::ErrorKind::NoRandomness) if no request id can be generated.
-    /// - The [common errors](crate::Error#common-errors).
+    /// - The [common errors](crate::Error#common-errors). An outage ends a request that may be in the queue only when its
+    ///   wait is over.
     ///
     /// No error leaves a lock behind.
     pub async fn acquire(self) -> Result<HeldLock, Error> {

@@ -18,7 +18,7 @@ use crate::network::call_error::CallError;
 use crate::network::connector::NodeConnector;
 use crate::network::tls::is_tls_refusal;
 use crate::protocol::http_call::{ANSWER_WITHIN, HttpCall, encode};
-use crate::protocol::request::Request;
+use crate::protocol::request::{NO_LIMIT_MS, Request};
 use crate::protocol::response::Decision;
 use bytes::Bytes;
 use dialer::{Dialer, OwnTasks};
@@ -30,12 +30,12 @@ use hyper::body::Incoming;
 use hyper_util::client::legacy::Client as Pool;
 use hyper_util::rt::TokioTimer;
 use kunci_api::wire::native::{Secret, WaitFor};
-use kunci_api::wire::{CELL_HEADER, Code, Problem};
+use kunci_api::wire::{Applied, CELL_HEADER, Code, Problem};
 use kunci_process::{sleep, timeout, timeout_after_lookup};
 use kunci_types::ReplicationMode;
 use std::error::Error as StdError;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// A server that is silent for this long is asked whether it is alive, and then again at growing intervals.
@@ -45,8 +45,10 @@ const ASK_EVERY_MAX: Duration = Duration::from_secs(10);
 const ALIVE_WITHIN: Duration = Duration::from_secs(4);
 /// The largest response body. The largest page of a list is far below this.
 const BODY_BYTES_MAX: usize = 64 << 20;
-/// The wait to ask for when the caller sets no limit. If the policy allows less, its error response says how much.
-const LONGEST_WAIT_MS: u64 = 3_600_000;
+/// How long the first acquire waits before it asks whether the server is a node at all.
+const IDENTIFY_AFTER: Duration = Duration::from_millis(50);
+/// The header with the id of the cluster that answered.
+const CLUSTER_HEADER: &str = "kunci-cluster";
 
 /// The server behind one URL. A clone is another handle to the same connections.
 #[derive(Clone, Debug)]
@@ -54,7 +56,7 @@ pub(crate) struct HttpServer {
     url: Arc<str>,
     pool: Pool<Dialer, Full<Bytes>>,
     pub(crate) connects: OpenConnects,
-    longest_wait_ms: Arc<AtomicU64>,
+    has_answered: Arc<AtomicBool>,
     secret: AccessSecret,
     takes_best_effort: bool,
 }
@@ -67,6 +69,9 @@ pub(crate) struct AnsweringCluster {
     pub(crate) is_cell: bool,
 }
 
+/// A decision, and the cluster that has sent it.
+type ClusterDecision = (Decision, Option<AnsweringCluster>);
+
 impl HttpServer {
     /// The server behind `http://host:port/prefix` or the same with `https`; connected when it is first asked.
     pub(crate) fn new(url: &str, connector: NodeConnector) -> Self {
@@ -74,8 +79,7 @@ impl HttpServer {
         let connects = OpenConnects::default();
         let dialer = Dialer { connector, connects: connects.clone() };
         let pool = Pool::builder(OwnTasks).pool_timer(TokioTimer::new()).build(dialer);
-        let longest_wait_ms = Arc::new(AtomicU64::new(LONGEST_WAIT_MS));
-        Self { url: url.into(), pool, connects, longest_wait_ms, secret, takes_best_effort }
+        Self { url: url.into(), pool, connects, has_answered: Arc::default(), secret, takes_best_effort }
     }
 
     /// `http://host:port/prefix`.
@@ -83,25 +87,49 @@ impl HttpServer {
         self.url.clone()
     }
 
-    /// Repeats the call until the server has decided, because a server answers a waiting call after 20 s. Also returns
-    /// the cluster.
-    pub(crate) async fn ask(
-        &self,
-        request: &Request,
-    ) -> Result<(Decision, Option<AnsweringCluster>), CallError> {
+    /// Whether a node has ever answered here, and not only a proxy in front of it.
+    pub(crate) fn has_answered(&self) -> bool {
+        self.has_answered.load(Ordering::Relaxed)
+    }
+
+    /// Returns the server's decision, and its cluster.
+    pub(crate) async fn ask(&self, request: &Request) -> Result<ClusterDecision, CallError> {
+        // A call that waits has no answer for 20 s. If it breaks before, only this shows that it may be in a queue.
+        let identify = async {
+            sleep(IDENTIFY_AFTER).await;
+            self.is_alive().await;
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            decided = self.ask_until_decided(request) => decided,
+            never = identify, if request.wait() != WaitFor::Once && !self.has_answered() => never,
+        }
+    }
+
+    /// Repeats a waiting call at once whenever the server answers that it is still queued, as it does after 20 s.
+    async fn ask_until_decided(&self, request: &Request) -> Result<ClusterDecision, CallError> {
         let needs_quorum = !self.takes_best_effort && request.needs_quorum();
+        let (mut longest_wait_ms, mut is_queued) = (NO_LIMIT_MS, false);
         loop {
-            let longest_wait_ms = self.longest_wait_ms.load(Ordering::Relaxed);
-            let response =
-                self.send(&HttpCall { needs_quorum, ..request.call(longest_wait_ms) }, None).await?;
+            let call = HttpCall { needs_quorum, ..request.call(longest_wait_ms) };
+            let response = self.send(&call, None).await.map_err(|error| match error {
+                CallError::NotSent(why) | CallError::Silence(why) if is_queued => CallError::NoAnswer(why),
+                error => error,
+            })?;
             let (status, is_cell) = (response.status(), response.headers().contains_key(CELL_HEADER));
             let cluster = cluster_of(&response).map(|id| AnsweringCluster { id, is_cell });
             let body = self.body(response).await?;
             match Decision::read(request, status, body).map_err(|why| self.no_answer(&why))? {
-                None => {}
+                None => is_queued = true,
                 Some(Decision::Refused(problem)) if waits_too_long(request, &problem, longest_wait_ms) => {
                     // The request was refused before it was recorded, so its id is still unused.
-                    self.longest_wait_ms.store(problem.max_ms.unwrap_or(longest_wait_ms), Ordering::Relaxed);
+                    longest_wait_ms = problem.max_ms.unwrap_or(longest_wait_ms);
+                }
+                // Only this call was refused. The request is still in the queue.
+                Some(Decision::Refused(problem)) if is_queued && leaves_queue_alone(&problem) => {
+                    let problem = Problem { applied: Applied::Unknown, ..*problem };
+                    return Ok((Decision::Refused(problem.into()), cluster));
                 }
                 Some(decision) => return Ok((decision, cluster)),
             }
@@ -230,10 +258,14 @@ impl HttpServer {
         let request = request.header(ACCEPT, "application/json, application/problem+json, text/event-stream");
         let request = request.body(Full::new(call.body.clone().unwrap_or_default()));
         let request = request.map_err(|error| self.not_sent(&error))?;
-        self.pool.request(request).await.map_err(|error| match error.is_connect() {
+        let response = self.pool.request(request).await.map_err(|error| match error.is_connect() {
             true => self.not_sent(&error),
             false => self.no_answer(&innermost(&error)),
-        })
+        })?;
+        if response.status().is_success() || response.headers().contains_key(CLUSTER_HEADER) {
+            self.has_answered.store(true, Ordering::Relaxed);
+        }
+        Ok(response)
     }
 
     async fn body(&self, response: Response<Incoming>) -> Result<Bytes, CallError> {
@@ -261,13 +293,18 @@ impl HttpServer {
     }
 }
 
-/// `Kunci-Cluster`: the id of the cluster that answered.
+/// The id of the cluster that answered.
 fn cluster_of(response: &Response<Incoming>) -> Option<String> {
-    let cluster = response.headers().get("kunci-cluster")?;
+    let cluster = response.headers().get(CLUSTER_HEADER)?;
     cluster.to_str().ok().map(str::to_owned)
 }
 
-/// Whether a wait without a limit was refused because the policy allows a shorter one.
+/// Whether a call was refused for the moment, before the lock table saw it.
+fn leaves_queue_alone(problem: &Problem) -> bool {
+    problem.code.status() == 503 || problem.code == Code::RateLimited
+}
+
+/// Whether a wait without a limit was refused because the policy allows a shorter one, as it is at feature level 8.
 fn waits_too_long(request: &Request, problem: &Problem, longest_wait_ms: u64) -> bool {
     let Request::Acquire(acquire, _) = request else { return false };
     acquire.wait == WaitFor::AsLongAsAllowed

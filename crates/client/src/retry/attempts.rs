@@ -52,6 +52,10 @@ impl FailedAttempts {
         }
     }
 
+    pub(crate) fn record_earlier_attempt(&mut self) {
+        self.certainty = Certainty::Unknown;
+    }
+
     /// Notes that an attempt was given up because all attempts together have taken `limit`.
     pub(crate) fn record_cut_off(&mut self, limit: Duration) {
         self.certainty = Certainty::Unknown;

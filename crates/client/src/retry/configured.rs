@@ -1,6 +1,7 @@
 //! Repeats a request for as long as its wait and the client's timeouts allow.
 
 mod reroute;
+mod waiter;
 
 use crate::error::{Certainty, Error};
 use crate::links::{AttemptOutcome, Links};
@@ -15,8 +16,10 @@ use crate::retry::{NextAttempt, repeat};
 use kunci_api::wire::native::WaitFor;
 use kunci_api::wire::{Applied, Code};
 use kunci_process::Moment;
-use kunci_process::{sleep, timeout};
+use kunci_process::sleep;
+use std::future::pending;
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// How long a response may take, after the request's wait. A server refuses an acquire without a wait if it couldn't propose it
@@ -32,6 +35,8 @@ pub(crate) struct RetrySettings {
     pub(crate) timeout: Duration,
     /// How long a request is repeated while no server can be reached.
     pub(crate) outage: Duration,
+    /// Whether an acquire that may be in a queue goes on beyond both times, until its own wait is over.
+    pub(crate) keeps_waiters: bool,
     pub(crate) failures: FailureReport,
 }
 
@@ -50,6 +55,7 @@ pub(crate) struct Repeats<'a, R> {
     may_be_cut: bool,
     /// Whether a node has refused the request as late.
     was_held_up: bool,
+    may_be_queued: bool,
 }
 
 /// How the attempts in one cell have ended.
@@ -58,6 +64,29 @@ pub(crate) enum RepeatsEnd {
     Decided(Decision, Moment),
     /// The request goes on after [`Repeats::pause`], in the cell that the route has now.
     Rerouted,
+}
+
+/// Why the attempts in one cell are given up in the middle of one.
+enum CutOff {
+    /// The request is in a queue, although its wait is over.
+    Overdue,
+    /// They have taken this long together.
+    Limit(Duration),
+}
+
+impl CutOff {
+    /// Calls `is_overdue` after `wait`, and otherwise waits until `limit` has passed.
+    async fn wait(wait: Option<Duration>, is_overdue: impl Fn() -> bool, limit: Option<Duration>) -> Self {
+        if let Some(wait) = wait {
+            sleep(wait).await;
+            if is_overdue() {
+                return Self::Overdue;
+            }
+        }
+        let Some(limit) = limit else { return pending().await };
+        sleep(limit.saturating_sub(wait.unwrap_or_default())).await;
+        Self::Limit(limit)
+    }
 }
 
 impl<'a, R: Route> Repeats<'a, R> {
@@ -71,7 +100,13 @@ impl<'a, R: Route> Repeats<'a, R> {
             pause: Duration::ZERO,
             may_be_cut: true,
             was_held_up: false,
+            may_be_queued: false,
         }
+    }
+
+    /// Notes that the request may have taken effect before its first attempt here.
+    pub(crate) fn record_earlier_attempt(&mut self) {
+        self.attempts.record_earlier_attempt();
     }
 
     /// Whether an attempt without a decision may have taken effect, in any cell.
@@ -97,17 +132,23 @@ impl<'a, R: Route> Repeats<'a, R> {
         self.ends_at = limit.map(|limit| self.now().plus(limit));
         // Within the limit, there has to be time for a second attempt.
         let within = answer_within(request, if limit.is_some() { ANSWER_WITHIN } else { DECIDED_WITHIN });
-        let limit = {
+        // Whether the latest attempt has begun after an outage, and within the wait.
+        let is_waiting_again = AtomicBool::new(self.keeps_waiting());
+        let cut_off = {
             let mut cell = OneCell(links);
             let attempts = pin!(repeat(&mut cell, request, within, |_, outcome, tried_at| {
-                self.choose_next(links, request, outcome, tried_at)
+                let next = self.choose_next(links, request, outcome, tried_at);
+                is_waiting_again.store(self.keeps_waiting(), Ordering::Relaxed);
+                next
             }));
-            let Some(limit) = limit else { return attempts.await };
-            match timeout(limit, attempts).await {
-                Ok(end) => return end,
-                Err(_) => limit,
+            let is_overdue = || is_waiting_again.load(Ordering::Relaxed) && links.are_up();
+            tokio::select! {
+                biased;
+                end = attempts => return end,
+                cut_off = CutOff::wait(waiter::timed_out_within(request), is_overdue, limit) => cut_off,
             }
         };
+        let CutOff::Limit(limit) = cut_off else { return Box::pin(self.end_wait(links, request)).await };
         self.attempts.record_cut_off(limit);
         if links.reach_cell() && request.resource().is_some() {
             return self.leave_unreachable().map(|()| RepeatsEnd::Rerouted);
@@ -137,7 +178,14 @@ impl<'a, R: Route> Repeats<'a, R> {
     ) -> NextAttempt<Result<RepeatsEnd, Error>> {
         use NextAttempt::{NewRound, OtherLink, Stop};
         self.began.get_or_insert((tried_at, request.wait()));
+        self.may_be_queued |= outcome.may_be_applied() && links.have_answered();
         let pause = match outcome {
+            AttemptOutcome::Decided(Decision::Refused(problem), _)
+                if problem.code == Code::RateLimited && self.keeps_waiting() =>
+            {
+                self.report_failure(&problem.detail);
+                Ok(self.waiter_pause())
+            }
             AttemptOutcome::Decided(decision, sent_at) => return Stop(Ok(self.finish(decision, sent_at))),
             // All connections can break at the same moment although the servers are up. So each is tried once more, after a
             // pause, before the servers count as unreachable.
@@ -157,7 +205,13 @@ impl<'a, R: Route> Repeats<'a, R> {
             AttemptOutcome::NoneLeft => self.pause_in_outage(tried_at),
             AttemptOutcome::Failed(error) => {
                 self.record_no_answer(&error, tried_at);
-                return OtherLink;
+                // A waiter doesn't sit through further slow connects when a node that it has tried is back.
+                let was_slow = matches!(error, CallError::NotSent(_)) && self.now().since(tried_at) >= PAUSE;
+                return if was_slow && self.keeps_waiting() && links.are_up() {
+                    NewRound(None)
+                } else {
+                    OtherLink
+                };
             }
             AttemptOutcome::Transient(transient)
                 if transient.owner.is_some() || transient.problem.is_moving() =>
@@ -184,7 +238,7 @@ impl<'a, R: Route> Repeats<'a, R> {
     }
 
     fn record_no_answer(&mut self, error: &CallError, tried_at: Moment) {
-        self.settings.failures.record(self.now(), error);
+        self.report_failure(error);
         let under_way = self.now().since(tried_at);
         match error {
             CallError::NotSent(_) => {}
@@ -222,19 +276,22 @@ impl<'a, R: Route> Repeats<'a, R> {
 
     fn pause_after(&mut self, transient: Transient) -> Result<Duration, Error> {
         let now = self.now();
-        self.settings.failures.record(now, &transient.problem.detail);
-        let pause = self.attempts.pause_after_transient(transient, now)?;
-        // An attempt at the last moment would only turn a certain refusal into an unknown outcome.
-        let is_too_late = self.ends_at.is_some_and(|end| now.plus(pause).plus(PAUSE) >= end);
-        if is_too_late || self.is_late(now) { Err(self.attempts.timeout_error()) } else { Ok(pause) }
+        self.report_failure(&transient.problem.detail);
+        let pause = self.attempts.pause_after_transient(transient, now).and_then(|pause| {
+            // An attempt at the last moment would only turn a certain refusal into an unknown outcome.
+            let is_too_late = self.ends_at.is_some_and(|end| now.plus(pause).plus(PAUSE) >= end);
+            if is_too_late || self.is_late(now) { Err(self.attempts.timeout_error()) } else { Ok(pause) }
+        });
+        self.unless_waiting(pause)
     }
 
     fn pause_in_outage(&mut self, now: Moment) -> Result<Duration, Error> {
-        if self.is_late(now) {
+        let pause = if self.is_late(now) {
             Err(self.attempts.timeout_error())
         } else {
             self.attempts.pause_in_outage(self.settings.outage, now)
-        }
+        };
+        self.unless_waiting(pause)
     }
 
     /// The time of the first attempt, and the request's wait; `None` for a wait without limit.

@@ -2,15 +2,24 @@
 
 use kunci_process::Moment;
 use std::fmt::Display;
+use std::time::Duration;
 use tokio::sync::watch;
+
+/// A failure after this much time without one begins a new trouble. A waiter that is back in its queue gets no answer, so
+/// nothing else shows that the last one is over.
+const OVER_AFTER: Duration = Duration::from_secs(15);
 
 /// Why a client's requests aren't decided.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trouble {
     /// When it began.
     pub since: Moment,
+    /// When the last try failed.
+    pub last: Moment,
     /// The last error, as text.
     pub why: String,
+    /// Whether that try belongs to an acquire that goes on until its own wait is over, whatever the client's timeouts are.
+    pub keeps_waiting: bool,
 }
 
 /// Publishes the current `Trouble` of one client, so that a program can show it to people.
@@ -19,10 +28,11 @@ pub(crate) struct FailureReport(watch::Sender<Option<Trouble>>);
 
 impl FailureReport {
     /// Notes that a try failed for this reason.
-    pub(crate) fn record(&self, now: Moment, why: &impl Display) {
+    pub(crate) fn record(&self, now: Moment, why: &impl Display, keeps_waiting: bool) {
         self.0.send_modify(|trouble| {
-            let since = trouble.as_ref().map_or(now, |trouble| trouble.since);
-            *trouble = Some(Trouble { since, why: why.to_string() });
+            let ongoing = trouble.as_ref().filter(|trouble| now.since(trouble.last) < OVER_AFTER);
+            let since = ongoing.map_or(now, |trouble| trouble.since);
+            *trouble = Some(Trouble { since, last: now, why: why.to_string(), keeps_waiting });
         });
     }
 

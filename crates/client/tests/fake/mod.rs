@@ -13,7 +13,7 @@ use kunci_api::wire::native::{AnnouncedLeader, Op, OwningCell, Request};
 use kunci_client::{Client, ClientBuilder};
 use kunci_process::{Host, Process, SimulatedNetwork, Stream};
 use node::serve;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -245,6 +245,15 @@ impl Fake {
     /// How many requests of that kind were seen.
     pub(crate) fn count(&self, op: Op) -> usize {
         self.fixture().seen.iter().filter(|seen| seen.request.subject().op == op).count()
+    }
+
+    /// The ids of the acquires that were seen.
+    pub(crate) fn request_ids(&self) -> BTreeSet<String> {
+        let id = |seen: &ReceivedRequest| match &seen.request {
+            Request::Acquire(acquire) => acquire.request_id.as_ref().map(ToString::to_string),
+            _ => None,
+        };
+        self.fixture().seen.iter().filter_map(id).collect()
     }
 
     /// How many connections were made.

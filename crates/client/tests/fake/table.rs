@@ -70,6 +70,13 @@ impl Table {
         queue.into_iter().flatten().map(|waiter| waiter.request_id.clone()).collect()
     }
 
+    /// Drops the waiters of a resource, as after the waiter grace.
+    pub(crate) fn drop_waiters(&mut self, resource: &str) {
+        for waiter in self.queues.remove(resource).unwrap_or_default() {
+            self.ended.insert(waiter.request_id, "cancelled");
+        }
+    }
+
     pub(crate) fn held(&self) -> usize {
         self.held.len()
     }
@@ -189,7 +196,9 @@ impl Table {
         let request_id = acquire.request_id.clone().unwrap().to_string();
         match self.ended.get(&request_id) {
             Some(&"timed_out") => return reply.send(Problem::timed_out().into()),
-            Some(&"cancelled") => return reply.send(Problem::cancelled().into()),
+            Some(&"cancelled") => {
+                return reply.send(Problem { repeated: Some(true), ..Problem::cancelled() }.into());
+            }
             Some(how) => return reply.send(lease_ended(Code::LeaseEnded, how)),
             None => {}
         }
@@ -199,7 +208,8 @@ impl Table {
         let queue = self.queues.entry(resource.clone()).or_default();
         if let Some(waiter) = queue.iter_mut().find(|waiter| waiter.request_id == request_id) {
             let older = std::mem::replace(&mut waiter.reply, reply);
-            return older.send(refused("superseded"));
+            older.send(refused("superseded"));
+            return self.serve_queue(&resource);
         }
         let is_free = !self.held.contains_key(&resource) && !queue.iter().any(Waiter::is_attached);
         if is_free {

@@ -20,6 +20,8 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 const WELCOME_WITHIN: Duration = Duration::from_millis(2_500);
 /// A broken connection is tried again this often.
 const RETRY_EVERY: Duration = Duration::from_secs(3);
+/// The time from the start of one connect to the next, while an acquire tries to get back into its queue.
+const RETRY_FOR_WAITER_EVERY: Duration = Duration::from_secs(1);
 /// When every connection is broken, a request causes a new try at once, but not more often than this.
 const RETRY_AT_ONCE_EVERY: Duration = Duration::from_millis(100);
 
@@ -83,7 +85,12 @@ impl LinkTask {
             if has_lasted && self.status.source() == Source::Discovered {
                 continue;
             }
-            match self.pause(&mut orders, &why, not_before).await {
+            let retry_at = if self.cluster_view.has_absent_waiter() {
+                not_before.max(began_at + RETRY_FOR_WAITER_EVERY)
+            } else {
+                kunci_process::now() + RETRY_EVERY
+            };
+            match self.pause(&mut orders, &why, not_before, retry_at).await {
                 PauseEnd::Over(order) => first = order,
                 PauseEnd::Unwanted => return,
             }
@@ -155,14 +162,14 @@ impl LinkTask {
         Ok(conversation)
     }
 
-    /// Waits before the next connect. A request that comes after `not_before` ends the wait at once; an earlier one fails.
+    /// Waits until `retry_at`. A request that comes after `not_before` ends the wait at once; an earlier one fails.
     async fn pause(
         &self,
         orders: &mut mpsc::Receiver<LinkRequest>,
         why: &Arc<str>,
         not_before: Instant,
+        retry_at: Instant,
     ) -> PauseEnd {
-        let retry_at = kunci_process::now() + RETRY_EVERY;
         loop {
             tokio::select! {
                 biased;

@@ -56,6 +56,13 @@ impl Open<'_> {
         self.earlier.clear();
     }
 
+    /// Closes it, so that the request can be repeated under this id.
+    pub(super) fn into_request_id(self) -> RequestId {
+        let request_id = self.request_id.clone();
+        self.close();
+        request_id
+    }
+
     /// Takes out what an earlier attempt in this cell has left.
     fn take(&mut self, cell: &Arc<CellClient>) -> Option<AskedCell> {
         self.earlier.extend(self.current.take());
@@ -101,6 +108,12 @@ impl<'a> AcquireLoop<'a> {
         let mut open = Open { context, wanted, request_id, unclaimed, current: None, earlier: Vec::new() };
         let mut repeats =
             Repeats::new(&context.retry, CellRoute::to(&context.cells, Some(wanted.locks.first())));
+        if let Some(wait) = self.wait_left().filter(|_| self.was_queued) {
+            repeats.resume_wait(wait.for_request());
+        }
+        if self.unconfirmed.take().is_some() {
+            repeats.record_earlier_attempt();
+        }
         let error = loop {
             repeats.pause().await;
             let cell = repeats.route.cell.clone();
@@ -109,7 +122,9 @@ impl<'a> AcquireLoop<'a> {
                 None => match self.session(&cell, &open.request_id).await {
                     Ok(session) => session,
                     Err(error) => {
-                        if Box::pin(repeats.try_other_cell(wanted.locks.first(), &error)).await {
+                        if Box::pin(repeats.try_other_cell(wanted.locks.first(), &error)).await
+                            || repeats.outlasts(&error)
+                        {
                             continue;
                         }
                         match repeats.certainty() {
@@ -127,6 +142,7 @@ impl<'a> AcquireLoop<'a> {
             let links = context.links_for(&cell, &request);
             let is_forwardable = links.are_http() && !cell.links.are_http();
             let end = repeats.ask(links, &request).await;
+            self.was_queued |= repeats.may_be_queued();
             // Even after a refusal, an unanswered attempt could still reach a server, and get a grant that nobody waits for.
             asked.may_have_request = repeats.certainty() == Certainty::Unknown;
             match end {

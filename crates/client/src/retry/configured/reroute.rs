@@ -23,7 +23,7 @@ impl<R: Route> Repeats<'_, R> {
             }
             None => {
                 self.route.begin_anew();
-                self.settings.failures.record(now, &transient.problem.detail);
+                self.report_failure(&transient.problem.detail);
                 let limit = self.limited_wait().map(|(at, wait)| (at, wait.max(self.settings.timeout)));
                 self.attempts.pause_while_moving(transient, limit, now)?
             }
