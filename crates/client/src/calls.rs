@@ -280,7 +280,7 @@ impl Calls {
 
     /// As [`Calls::watch`], after the cursor of a list or of an earlier watch. A revision is a cursor too.
     pub fn watch_from(&self, prefix: Option<String>, cursor: Option<String>) -> Watch {
-        Watch::new(self.context().servers.clone(), self.cell.clone(), prefix, cursor)
+        Watch::new(self.context().clone(), self.cell.clone(), prefix, cursor)
     }
 
     /// Ends another client's lease.

@@ -83,6 +83,17 @@ impl ClientCells {
             .or_else(|| self.learned.get().and_then(|_| self.learned().others.values().find_map(of)))
     }
 
+    /// The addresses of all native connections that are up, first those of the home cell.
+    pub(crate) fn connected_addresses(&self) -> Vec<Arc<str>> {
+        let mut addresses = self.home.links.connected_addresses();
+        if self.learned.get().is_some() {
+            addresses
+                .extend(self.learned().others.values().flat_map(|cell| cell.links.connected_addresses()));
+        }
+        addresses.dedup();
+        addresses
+    }
+
     /// The cell to ask first about a resource.
     fn first_for(&self, resource: &ResourceName) -> Arc<CellClient> {
         if self.learned.get().is_none() {
@@ -111,7 +122,10 @@ impl ClientCells {
             // A restored cell has its old name and a new cluster id.
             let is_replaced =
                 |old: &Arc<CellClient>| *old != cell && old.name == cell.name && !old.links.are_up();
-            others.extract_if(.., |_, old| is_replaced(old)).for_each(|(_, old)| routes.forget(&old));
+            for (_, old) in others.extract_if(.., |_, old| is_replaced(old)) {
+                routes.forget(&old);
+                old.links.mark_replaced();
+            }
         }
         routes.learn(resource, owner.slots, cell.clone());
         Some((cell, has_new_address))

@@ -183,7 +183,8 @@ cluster_calls! {
 }
 
 impl Cluster {
-    /// Reads the limits in force, lets `change` edit them, and sets the result. Held leases and waiters aren't affected.
+    /// Reads the limits in force, lets `change` edit them, and sets the result. A new hold limit reaches a held lease at its
+    /// next renewal, and in a session only if it is longer. No other limit affects held leases or waiters.
     ///
     /// # Errors
     /// - [`Refused`](crate::ErrorKind::Refused) with [`PolicyChanged`](crate::Code::PolicyChanged) if another

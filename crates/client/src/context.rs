@@ -1,6 +1,7 @@
 //! The state that all requests and locks of one client share.
 
 mod send;
+mod stand_ins;
 
 use crate::cells::{CellClient, ClientCells};
 use crate::keeper::hooks::{HoldTimer, InstalledHooks};

@@ -360,6 +360,11 @@ pub(crate) fn problem_text(problem: &Problem) -> String {
             "the node speaks TLS; name its cluster's authority with --ca (KUNCI_CA_FILE)".to_owned()
         }
         Code::BestEffort => format!("{}; {BEST_EFFORT_FIX} ClientBuilder::best_effort(true)", problem.detail),
+        Code::Unauthenticated if std::env::var_os("KUNCI_ACCESS_WITHHELD").is_some() => format!(
+            "{}; the `kunci exec` or `kunci elect` around this program keeps its access token to itself: give it \
+             --pass-access-token",
+            problem.detail
+        ),
         code if problem.detail.is_empty() => code.as_str().to_owned(),
         _ => problem.detail.clone(),
     }

@@ -37,11 +37,12 @@ impl Kept {
         Self { time, age_ms: body.age_ms, lost_count: body.lost_count }
     }
 
-    /// A lease of the session as a final one, if it reaches its hold limit before the time of this keep is over.
-    pub(crate) fn final_lease(&self, grant: SessionGrant, timing: Timing) -> Option<Granted> {
+    /// A lease of the session as a single one, if it reaches the hold limit of its grant before the time of this keep is over.
+    pub(crate) fn lease_near_limit(&self, grant: SessionGrant, timing: Timing) -> Option<Granted> {
         let remaining = Duration::from_millis(grant.end_age_ms.saturating_sub(self.age_ms));
-        let time = LeaseTime { remaining, is_final: true, ..self.time };
-        (remaining < self.time.remaining.min(timing.ttl)).then_some(Granted { timing, time, jitter: 0 })
+        let time = LeaseTime { remaining, ..self.time };
+        let granted = Granted { timing, time, jitter: 0, ends_at_limit: true };
+        (remaining < self.time.remaining.min(timing.ttl)).then_some(granted)
     }
 }
 
@@ -95,7 +96,7 @@ impl Session {
         timing: Timing,
         begun: Kept,
     ) -> Self {
-        let facts = Granted { timing, time: begun.time, jitter: 0 }.facts();
+        let facts = Granted::new(timing, begun.time, 0).facts();
         let state = SessionState {
             facts,
             newest: begun,
@@ -113,7 +114,7 @@ impl Session {
 
     /// The session as the renewer takes it: like one lease.
     pub(crate) fn as_lease(&self) -> Granted {
-        Granted { timing: self.timing, time: self.state().newest.time, jitter: jitter(self.proof.id.get()) }
+        Granted::new(self.timing, self.state().newest.time, jitter(self.proof.id.get()))
     }
 
     /// The state that its locks have, and the newest keep that this state includes.

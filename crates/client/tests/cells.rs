@@ -63,7 +63,7 @@ async fn every_call_that_begins_from_a_name_finds_its_cell() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn redirects_in_a_circle_pause_after_each_third_and_end_with_the_retry_timeout() {
+async fn redirects_in_a_circle_pause_from_the_third_on_and_end_with_the_retry_timeout() {
     let (_, [a, b, _], client) = federation().await;
     b.believe("b", A);
     let began_at = Instant::now();
@@ -75,7 +75,7 @@ async fn redirects_in_a_circle_pause_after_each_third_and_end_with_the_retry_tim
     assert!((4 * SECOND..=5 * SECOND).contains(&began_at.elapsed()));
     let seen = [a, b].map(|cell| cell.fixture().seen.clone()).concat();
     assert_eq!(seen.iter().filter(|seen| seen.when == began_at).count(), 3);
-    assert!(seen.len() < 50, "{}", seen.len());
+    assert!(seen.len() < 25, "{}", seen.len());
     assert_eq!(client.status("b/r").await.unwrap_err().kind(), error.kind());
 }
 

@@ -100,13 +100,15 @@ async fn a_stale_term_attracts_no_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_is_left_over_with_a_larger_term_hides_no_restored_cluster() {
+async fn a_former_leader_is_not_asked_while_the_newest_has_no_quorum() {
     let (fake, client) = in_term_7(&[A]).await;
     fake.lead(B);
     fake.weather(A, NodeCondition::Refuses("no_quorum"));
 
     fake.announce(&[B, C], B, 2).await;
 
+    assert!(timeout(SECOND, client.lock("r").acquire()).await.is_err());
+    fake.kill(A);
     let _lock = timeout(SECOND, client.lock("r").acquire()).await.unwrap().unwrap();
 }
 

@@ -13,6 +13,8 @@ use std::time::Duration;
 /// A sequence of events that continues on a new stream when one breaks.
 #[derive(Debug)]
 pub struct Watch {
+    context: Arc<ClientContext>,
+    /// The given addresses, and then those that stand in for them.
     servers: Vec<HttpServer>,
     turn: usize,
     prefix: Option<String>,
@@ -50,13 +52,14 @@ impl Watch {
     pub const PAUSE: Duration = Duration::from_millis(500);
 
     pub(crate) fn new(
-        servers: Vec<HttpServer>,
+        context: Arc<ClientContext>,
         cell: Option<Arc<str>>,
         prefix: Option<String>,
         cursor: Option<String>,
     ) -> Self {
         Self {
-            servers,
+            servers: context.servers.clone(),
+            context,
             turn: 0,
             prefix: prefix.filter(|prefix| !prefix.is_empty()),
             cell,
@@ -81,7 +84,8 @@ impl Watch {
     }
 
     /// Opens the first stream. Each server is tried once, and again until the client's retry timeout.
-    pub(crate) async fn begin(&mut self, context: &ClientContext) -> Result<(), Error> {
+    pub(crate) async fn begin(&mut self) -> Result<(), Error> {
+        let context = self.context.clone();
         let began_at = context.clock.now();
         loop {
             let outcome = match self.connect().await? {
@@ -212,6 +216,8 @@ impl Watch {
     fn interrupt(&mut self, why: String) -> Watched {
         (self.stream, self.is_interrupted) = (None, true);
         self.turn = self.turn.wrapping_add(1);
+        self.servers.truncate(self.context.servers.len());
+        self.servers.extend(self.context.stand_ins());
         Watched::Interrupted(why)
     }
 }

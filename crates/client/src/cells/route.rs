@@ -7,7 +7,7 @@ use kunci_api::wire::native::OwningCell;
 use kunci_types::ResourceName;
 use std::sync::Arc;
 
-/// A request pauses after this many redirects between cells in a row.
+/// A request pauses after each redirect between cells, from this one in a row on.
 const REDIRECTS_MAX: u8 = 3;
 
 /// The way of one request to the cell that owns its resource.
@@ -50,19 +50,19 @@ impl Route for CellRoute<'_> {
             return NextHop::AfterPause;
         };
         self.cell = cell;
-        self.redirects += 1;
+        self.redirects = self.redirects.saturating_add(1);
         let failures = self.failed.iter().filter(|failed| **failed == self.cell).count();
         // A new address is worth one more try.
-        let hop = if failures > usize::from(has_new_address) {
+        if failures > usize::from(has_new_address) {
             self.cells.learned().routes.forget(&self.cell);
+            self.begin_anew();
             NextHop::Unreachable
         } else if self.redirects < REDIRECTS_MAX {
-            return NextHop::Now;
+            NextHop::Now
         } else {
+            self.failed.clear();
             NextHop::AfterPause
-        };
-        self.begin_anew();
-        hop
+        }
     }
 
     fn leave_unreachable(&mut self) -> bool {

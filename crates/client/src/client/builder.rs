@@ -155,8 +155,8 @@ impl ClientBuilder {
     }
 
     /// Whether the client also connects to the members that the nodes name, so that it can outlive the nodes at its given
-    /// addresses. The default is on. Turn it off if all traffic has to pass a proxy. Calls over HTTP use only the given
-    /// addresses. Redirects to a leader or to another cell are followed in any case.
+    /// addresses. The default is on. Turn it off if all traffic has to pass a proxy. Lists and watches go to such a member only
+    /// while the given addresses fail. Redirects to a leader or to another cell are followed in any case.
     pub fn discover(mut self, is_on: bool) -> Self {
         self.discovers = is_on;
         self

@@ -8,7 +8,7 @@ use crate::lock::held::HeldLock;
 use crate::lock::options::TTL_DEFAULT;
 use crate::protocol::status::Status;
 use crate::protocol::wire::PAUSE;
-use kunci_process::sleep;
+use kunci_process::{LogThrottle, sleep};
 use kunci_types::FencingToken;
 use std::time::Duration;
 
@@ -73,6 +73,7 @@ impl Election {
         if let Some(metadata) = &self.metadata {
             request = request.metadata(metadata);
         }
+        let warnings = LogThrottle::default();
         loop {
             let error = match request.clone().acquire().await {
                 Ok(lock) => return Ok(lock),
@@ -83,7 +84,9 @@ impl Election {
                 Retry::Anytime => PAUSE,
                 Retry::After(pause) => pause.max(PAUSE),
             };
-            tracing::warn!(resource = self.resource, %error, "a campaign goes on after an error");
+            if let Some(times) = warnings.times("campaign") {
+                tracing::warn!(resource = self.resource, %error, times, "a campaign goes on after an error");
+            }
             // When the client is closed meanwhile, the next acquire says so.
             self.client.context().closed.run_until_cancelled(sleep(pause)).await;
         }
@@ -114,8 +117,8 @@ impl Election {
     /// `await`, and is called anew after the next campaign. When `body` returns, this resigns and returns its value; a
     /// failed release doesn't change that. If this is dropped, it resigns in the background.
     ///
-    /// A `body` may also end with `lock.check()?`. When it returns after a failed [`HeldLock::check`], without an `await` in
-    /// between, this resigns, drops the value, and campaigns again. If `body` awaits a clean-up first, let it check again after that.
+    /// A `body` may also end with `lock.check()?`. If it returns when its lock is lost or the last [`HeldLock::check`] has failed,
+    /// this resigns, logs a warning, drops the value, and campaigns again. The value may be of any type, so it isn't in the log.
     ///
     /// Dropping `body` doesn't stop a task or thread that it has started. For such work, call [`Election::campaign`] and
     /// [give the work the lock](HeldLock#work-in-another-task-or-thread).
@@ -133,7 +136,17 @@ impl Election {
     pub async fn run<T>(&self, mut body: impl AsyncFnMut(&HeldLock) -> T) -> Result<T, Error> {
         loop {
             let lock = self.campaign().await?;
-            let Some(value) = lock.lead(body(&lock)).await else { continue };
+            let Some(value) = lock.lead(body(&lock)).await else {
+                let why = lock
+                    .loss()
+                    .map_or("the last check of its lock has failed".to_owned(), |loss| loss.to_string());
+                tracing::warn!(
+                    resource = self.resource,
+                    why,
+                    "a leader's work has ended, and it campaigns again"
+                );
+                continue;
+            };
             if let Err(error) = lock.release().await {
                 tracing::debug!(%error, "after the work of a leader");
             }

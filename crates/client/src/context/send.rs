@@ -3,7 +3,7 @@
 use crate::cells::cancel::{OpenRequest, UnclaimedGrant};
 use crate::cells::{CellClient, CellRoute};
 use crate::context::ClientContext;
-use crate::error::{Certainty, Error};
+use crate::error::{Certainty, Error, ErrorKind};
 use crate::protocol::request::{AcquireOne, Request};
 use crate::protocol::response::Decision;
 use crate::retry::configured::{Repeats, RepeatsEnd};
@@ -17,7 +17,19 @@ type DecisionOfCell = (Decision, Moment, Arc<CellClient>);
 impl ClientContext {
     /// Repeats a request until a server decides it. Returns the decision, and when the deciding attempt was sent.
     pub(crate) async fn send(&self, request: &Request) -> Result<(Decision, Moment), Error> {
-        self.send_to_owner(request).await.map(|(decision, sent_at, _)| (decision, sent_at))
+        let suits_any_node = matches!(request, Request::Call(call) if call.is_about_locks());
+        if !(suits_any_node && self.has_only_stand_ins()) {
+            match self.send_to_owner(request).await {
+                // An idle native connection takes longer than a call to notice that its node is gone.
+                Err(error)
+                    if *error.kind() == ErrorKind::Unreachable
+                        && error.certainty() == Certainty::NotApplied
+                        && suits_any_node
+                        && !self.stand_ins().is_empty() => {}
+                decided => return decided.map(|(decision, sent_at, _)| (decision, sent_at)),
+            }
+        }
+        Box::pin(self.send_to_stand_ins(request)).await
     }
 
     /// As [`Self::send`], and also returns the cell that was asked last.

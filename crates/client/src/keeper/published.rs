@@ -175,6 +175,7 @@ mod tests {
         doubt_at: None,
         failing: false,
         is_final: false,
+        ends_at_limit: false,
         queue_length: 0,
         lost: None,
     };

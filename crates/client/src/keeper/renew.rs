@@ -27,7 +27,6 @@ pub(crate) async fn try_once(
     within: Duration,
     round: &mut Round,
 ) -> Renewal {
-    debug_assert!(lease.session.is_none(), "a lease in a session is renewed singly");
     match attempt(links, &request(lease), within, round).await {
         Ok((decision, sent_at)) => read(&decision, sent_at)
             .unwrap_or_else(|| Renewal::Failed(Failure::Refused { connections: links.count() })),

@@ -1,6 +1,7 @@
 //! The keeper's work for sessions: it sends their keeps, and passes each session's state on to its locks.
 //!
-//! A session is one entry of the renewer. A lease in it gets an entry of its own only when it is final.
+//! A session is one entry of the renewer. A lease in it gets an entry of its own only near the hold limit that its grant has
+//! named, because only a renewal of the lease itself finds out whether that limit was raised.
 
 mod requests;
 
@@ -43,7 +44,7 @@ pub(super) struct SessionLease {
     /// Its `lost_count` is the session's count at which the lease was last known to be current.
     grant: SessionGrant,
     /// Whether the lease has its own entry in the renewer, and no longer follows the session's state.
-    is_final: bool,
+    is_single: bool,
     _session: SessionUse,
     /// Stops the HTTP call that waits for the end of the lease.
     _listens: Option<DropGuard>,
@@ -52,8 +53,8 @@ pub(super) struct SessionLease {
 impl SessionLease {
     /// Gives the lock the session's state. Returns false if the keeper has to do more: see [`Keeper::separate`].
     fn follow(&self, session: &Session, facts: LeaseFacts, newest: &Kept) -> bool {
-        self.is_final
-            || (newest.final_lease(self.grant, session.timing).is_none() && self.shared.publish(facts))
+        self.is_single
+            || (newest.lease_near_limit(self.grant, session.timing).is_none() && self.shared.publish(facts))
     }
 }
 
@@ -84,7 +85,7 @@ impl Keeper {
         let listens = self.listen_for_end(lock, &lease).map(CancellationToken::drop_guard);
         let Some(managed) = self.sessions.get_mut(&session.key) else { return };
         let joined =
-            SessionLease { lease, shared, grant, is_final: false, _session: session, _listens: listens };
+            SessionLease { lease, shared, grant, is_single: false, _session: session, _listens: listens };
         let follows = joined.follow(&managed.session, facts, &newest);
         managed.leases.insert(lock, joined);
         if !follows {
@@ -169,8 +170,8 @@ impl Keeper {
         }
     }
 
-    /// Handles a lease that can't follow its session. Near its hold limit, it is handed to the renewer as final. If its
-    /// holder may have seen its deadline pass, it is lost, and unless it is final, so is the session.
+    /// Handles a lease that can't follow its session. Near its hold limit, it is renewed singly from now on. If its
+    /// holder may have seen its deadline pass, it is lost, and unless that was near its limit, so is the session.
     fn separate(&mut self, lock: LockKey) {
         let Some(key) = lock.session else { return };
         let Some(managed) = self.sessions.get_mut(&key) else { return };
@@ -182,9 +183,9 @@ impl Keeper {
             granted.time.remaining = granted.time.remaining.max(promised);
             granted
         };
-        match newest.final_lease(joined.grant, timing).map(with_promised_time) {
+        match newest.lease_near_limit(joined.grant, timing).map(with_promised_time) {
             Some(granted) if joined.shared.publish(granted.facts()) => {
-                joined.is_final = true;
+                joined.is_single = true;
                 let (lease, shared) = (joined.lease.clone(), joined.shared.clone());
                 self.kept.insert(lock.key, ManagedLease { lock, lease, timing, shared, forgotten: None });
                 let facts = self.renewer.keep(lock.key, &granted);
@@ -209,10 +210,12 @@ impl Keeper {
         let locks = leases.len();
         for (lock, joined) in leases {
             match loss {
-                _ if !joined.is_final => joined.shared.lose(loss),
+                _ if !joined.is_single => joined.shared.lose(loss),
                 Loss::Ended(how) => self.end_lock(lock, how),
-                // The renewer reports every other loss of a final lease.
-                _ => {}
+                // The renewer reports every other loss of a lease at its limit.
+                _ if joined.shared.facts().ends_at_limit => {}
+                // Its renewals would keep the session, and with it the leases that are lost.
+                _ => self.publish(lock.key, LeaseFacts { lost: Some(loss), ..joined.shared.facts() }),
             }
         }
         // The holders are told first, because a write to the log can block.

@@ -28,7 +28,7 @@ impl PausedKeeper {
         let clock = LeaseClock::Movable(before_pause.clone());
         let mut keeper = Keeper::new(Links::http(Vec::new(), clock.clone()), clock);
         let timing = Timing::new(S(30), None, None).unwrap();
-        let granted = Granted { timing, time: whole_ttl(&keeper), jitter: 0 };
+        let granted = Granted::new(timing, whole_ttl(&keeper), 0);
         let holder =
             Arc::new(PublishedState::new(LeaseClock::Movable(after_pause.clone()), granted.facts(), None));
         let (resource, lease_id) = (ResourceName::parse("r").unwrap(), LeaseId::from_bytes([0; 16]));

@@ -56,9 +56,15 @@ pub(crate) struct Granted {
     pub(crate) time: LeaseTime,
     /// A number from 0 to 1,000, so that leases that began together aren't renewed together.
     pub(crate) jitter: u32,
+    /// Whether its time ends at the hold limit that its grant has named. It is then renewed at once.
+    pub(crate) ends_at_limit: bool,
 }
 
 impl Granted {
+    pub(crate) fn new(timing: Timing, time: LeaseTime, jitter: u32) -> Self {
+        Self { timing, time, jitter, ends_at_limit: false }
+    }
+
     /// The lease's state right after the grant.
     pub(crate) fn facts(&self) -> LeaseFacts {
         Lease::new(self).facts

@@ -128,6 +128,8 @@ pub(crate) struct LeaseFacts {
     pub(crate) failing: bool,
     /// The total-hold limit is near: no renewal extends it any more.
     pub(crate) is_final: bool,
+    /// Whether the deadline comes from that limit. Unless the lease is final, a renewal may still find the limit raised.
+    pub(crate) ends_at_limit: bool,
     /// How many requests waited for the resource at the last renewal.
     pub(crate) queue_length: u64,
     pub(crate) lost: Option<Loss>,
@@ -135,7 +137,7 @@ pub(crate) struct LeaseFacts {
 
 impl LeaseFacts {
     pub(crate) fn loss_at(&self, now: Moment) -> Option<Loss> {
-        let at_deadline = if self.is_final { Loss::HoldLimit } else { Loss::Deadline };
+        let at_deadline = if self.ends_at_limit { Loss::HoldLimit } else { Loss::Deadline };
         self.lost.or((now >= self.deadline).then_some(at_deadline))
     }
 

@@ -4,6 +4,8 @@ use super::choice::Health;
 use super::cluster_view::ClusterView;
 use super::{Links, Peers};
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 impl Links {
     /// Connections with the same credentials to the cell with this cluster id; `None` without an address, and over HTTP.
@@ -29,6 +31,24 @@ impl Links {
     /// Whether a connection is up. This starts none.
     pub(crate) fn are_up(&self) -> bool {
         self.0.started.is_completed() && self.0.all().iter().any(|link| link.health() == Health::Up)
+    }
+
+    /// The addresses of the native connections that are up. This starts none.
+    pub(crate) fn connected_addresses(&self) -> Vec<Arc<str>> {
+        if self.are_http() || !self.0.started.is_completed() {
+            return Vec::new();
+        }
+        self.0
+            .all()
+            .iter()
+            .filter(|link| link.health() == Health::Up)
+            .map(|link| link.address.clone())
+            .collect()
+    }
+
+    /// Connects only for a request from now on, because a restored cell has taken this one's place.
+    pub(crate) fn mark_replaced(&self) {
+        self.0.cluster_view.is_replaced.store(true, Ordering::Relaxed);
     }
 
     /// The addresses that have led to other cells, by cluster id.

@@ -41,6 +41,8 @@ pub(super) struct ClusterView {
     facts: Mutex<KnownCluster>,
     /// Whether a connection has ever been up.
     pub(super) has_connected: AtomicBool,
+    /// Whether a restored cell has taken this cluster's place, so that it is connected only for a request.
+    pub(super) is_replaced: AtomicBool,
     /// The receiver of reports about ended leases.
     keeper: OnceLock<mpsc::Sender<LeaseEnded>>,
     /// Notified when a connection may have to be added or dropped.
@@ -188,13 +190,6 @@ impl ClusterView {
             terms.forget(link);
             false
         });
-    }
-
-    /// A node has answered that it knows no leader, so its term must not keep requests from the other nodes.
-    pub(super) fn record_leaderless(&self, link: LinkId) {
-        if !self.terms.borrow().is_behind(link) {
-            self.forget_term(link);
-        }
     }
 
     /// A connection has come up, and may take the requests that wait for another one.

@@ -272,11 +272,6 @@ impl Conversation {
                 // A kind of line that this client doesn't know.
                 _ => return Ok(()),
             };
-            if let (Some((id, _)), Answered::Decided(Decision::Refused(problem))) = (&link, &answered)
-                && matches!(problem.code, Code::NoLeader | Code::NoQuorum)
-            {
-                cluster_view.record_leaderless(*id);
-            }
             match (tag.map(Tag::get), answered) {
                 // Nothing was applied, and a new connection sends the newer access token.
                 (_, Answered::Decided(Decision::Refused(problem)))

@@ -1,7 +1,7 @@
 //! Keeps the leader that each connection has announced, and tells which connections are behind.
 //!
-//! An announcement counts only while its connection lasts and its node knows a leader. So a restored cluster, whose terms are
-//! smaller, is followed once the old nodes are gone or have lost their quorum.
+//! An announcement counts only while its connection lasts. So a restored cluster, whose terms are smaller, is followed once
+//! the old nodes are gone.
 
 use super::choice::LinkId;
 use kunci_api::wire::native::AnnouncedLeader;

@@ -71,7 +71,7 @@ pub struct HeldLock {
     shared: Arc<PublishedState>,
     orders: Orders,
     is_released: bool,
-    /// Whether the last call of `check` has failed. An election clears this each time that it resumes its body.
+    /// Whether the last call of `check` has failed.
     has_failed_check: AtomicBool,
 }
 
@@ -99,7 +99,7 @@ impl HeldLock {
         timing: Timing,
         time: LeaseTime,
     ) -> Result<Self, Error> {
-        let granted = Granted { timing, time, jitter: lease.jitter() };
+        let granted = Granted::new(timing, time, lease.jitter());
         let key = LockKey { token: lease.grant_token.get(), key: context.next_key(), session: None };
         let shared = Arc::new(PublishedState::new(
             context.clock.clone(),
@@ -134,7 +134,7 @@ impl HeldLock {
                 orders.send(KeeperCommand::Release { key, lease: lease.names(), close: None, reply: None });
             return Ok(Err(if let Loss::Ended(how) = loss { how } else { Ending::Expired }));
         }
-        let facts = newest.final_lease(grant, timing).map_or(facts, |granted| granted.facts());
+        let facts = newest.lease_near_limit(grant, timing).map_or(facts, |granted| granted.facts());
         let shared = Arc::new(PublishedState::new(
             context.clock.clone(),
             facts,
@@ -258,7 +258,7 @@ impl HeldLock {
         self.shared.over_token()
     }
 
-    /// Whether the policy's total hold limit is near: renewals no longer extend the lease, and the lock will be lost
+    /// Whether a server has said that the policy's total hold limit is near: renewals no longer extend the lease, and the lock will be lost
     /// after [`HeldLock::remaining`].
     pub fn is_final(&self) -> bool {
         self.shared.facts().is_final
@@ -422,14 +422,9 @@ impl HeldLock {
         }
     }
 
-    /// Runs a leader's `work`. Returns `None` if the lock is lost, or if `work` ends right after a failed [`Self::check`].
+    /// Runs a leader's `work`. Returns `None` if the lock is lost, or if the last [`Self::check`] has failed when `work` ends.
     pub(crate) async fn lead<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let mut work = pin!(work);
-        let resumed = poll_fn(|context| {
-            self.has_failed_check.store(false, Ordering::Relaxed);
-            work.as_mut().poll(context)
-        });
-        let value = self.until_lost(resumed).await.ok()?;
+        let value = self.until_lost(work).await.ok()?;
         (self.loss().is_none() && !self.has_failed_check.load(Ordering::Relaxed)).then_some(value)
     }
 

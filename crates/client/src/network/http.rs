@@ -13,7 +13,6 @@ pub(crate) use first_alive::first_alive;
 
 pub(crate) use dialer::OpenConnects;
 
-use crate::network::access_secret::AccessSecret;
 use crate::network::call_error::CallError;
 use crate::network::connector::NodeConnector;
 use crate::network::tls::is_tls_refusal;
@@ -57,8 +56,7 @@ pub(crate) struct HttpServer {
     pool: Pool<Dialer, Full<Bytes>>,
     pub(crate) connects: OpenConnects,
     has_answered: Arc<AtomicBool>,
-    secret: AccessSecret,
-    takes_best_effort: bool,
+    connector: NodeConnector,
 }
 
 /// The cluster of the node that has sent a response.
@@ -75,11 +73,16 @@ type ClusterDecision = (Decision, Option<AnsweringCluster>);
 impl HttpServer {
     /// The server behind `http://host:port/prefix` or the same with `https`; connected when it is first asked.
     pub(crate) fn new(url: &str, connector: NodeConnector) -> Self {
-        let (secret, takes_best_effort) = (connector.secret.clone(), connector.takes_best_effort);
         let connects = OpenConnects::default();
-        let dialer = Dialer { connector, connects: connects.clone() };
+        let dialer = Dialer { connector: connector.clone(), connects: connects.clone() };
         let pool = Pool::builder(OwnTasks).pool_timer(TokioTimer::new()).build(dialer);
-        Self { url: url.into(), pool, connects, has_answered: Arc::default(), secret, takes_best_effort }
+        Self { url: url.into(), pool, connects, has_answered: Arc::default(), connector }
+    }
+
+    /// The server at another `host:port`, with the same scheme and credentials.
+    pub(crate) fn at_address(&self, address: &str) -> Self {
+        let scheme = self.url.split("://").next().unwrap_or_default();
+        Self::new(&format!("{scheme}://{address}"), self.connector.clone())
     }
 
     /// `http://host:port/prefix`.
@@ -109,7 +112,7 @@ impl HttpServer {
 
     /// Repeats a waiting call at once whenever the server answers that it is still queued, as it does after 20 s.
     async fn ask_until_decided(&self, request: &Request) -> Result<ClusterDecision, CallError> {
-        let needs_quorum = !self.takes_best_effort && request.needs_quorum();
+        let needs_quorum = !self.connector.takes_best_effort && request.needs_quorum();
         let (mut longest_wait_ms, mut is_queued) = (NO_LIMIT_MS, false);
         loop {
             let call = HttpCall { needs_quorum, ..request.call(longest_wait_ms) };
@@ -216,12 +219,12 @@ impl HttpServer {
         last_event_id: Option<u64>,
     ) -> BoxFuture<'a, Result<Response<Incoming>, CallError>> {
         Box::pin(async move {
-            let shown = self.secret.current();
+            let shown = self.connector.secret.current();
             let response = self.exchange_as(call, last_event_id, shown.as_ref()).await?;
             if response.status() == StatusCode::UNAUTHORIZED
-                && self.secret.reload_after_refusal(shown.as_ref())
+                && self.connector.secret.reload_after_refusal(shown.as_ref())
             {
-                return self.exchange_as(call, last_event_id, self.secret.current().as_ref()).await;
+                return self.exchange_as(call, last_event_id, self.connector.secret.current().as_ref()).await;
             }
             Ok(response)
         })

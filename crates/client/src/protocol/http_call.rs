@@ -74,6 +74,11 @@ impl HttpCall {
         Self { cell, ..self }
     }
 
+    /// Whether it is about locks, so that every node of every cell gives the same answer.
+    pub(crate) fn is_about_locks(&self) -> bool {
+        self.path.starts_with("/locks")
+    }
+
     /// Whether it changes nothing.
     pub(crate) fn is_read(&self) -> bool {
         self.method == Method::GET

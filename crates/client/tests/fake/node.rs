@@ -166,7 +166,7 @@ fn welcome(fake: &Fake, hello: &Hello) -> Outcome {
         return refused("unauthenticated");
     }
     Outcome::Welcome(Welcome {
-        version: 1,
+        version: hello.version,
         cluster: Some(fixture.cluster.clone()),
         leader: None,
         caller: None,

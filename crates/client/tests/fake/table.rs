@@ -209,7 +209,10 @@ impl Table {
         if let Some(waiter) = queue.iter_mut().find(|waiter| waiter.request_id == request_id) {
             let older = std::mem::replace(&mut waiter.reply, reply);
             older.send(refused("superseded"));
-            return self.serve_queue(&resource);
+            if !self.held.contains_key(&resource) {
+                self.serve_queue(&resource);
+            }
+            return;
         }
         let is_free = !self.held.contains_key(&resource) && !queue.iter().any(Waiter::is_attached);
         if is_free {

@@ -73,8 +73,8 @@ async fn a_leader_is_stopped_at_a_loss_campaigns_again_and_resigns_when_it_is_do
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_campaigns_again_only_if_its_body_ends_with_a_failed_check() {
-    for (goes_on_after_check, expected_terms) in [(false, 2), (true, 1)] {
+async fn a_leader_campaigns_again_only_if_the_last_check_of_its_body_has_failed() {
+    for (checks_again, expected_terms) in [(false, 2), (true, 1)] {
         let (fake, clock) = (Fake::one(), MovableClock::default());
         let client = fake.builder().clock(clock.clone()).connect([crate::keeping::A]).await.unwrap();
         let (election, mut terms) = (client.election("r").ttl(s(600)), 0);
@@ -83,9 +83,8 @@ async fn a_leader_campaigns_again_only_if_its_body_ends_with_a_failed_check() {
             if terms == 1 {
                 clock.advance(s(450));
                 assert!(matches!(lock.check(), Err(InDoubt::Uncertain { .. })));
-                if goes_on_after_check {
-                    tokio::task::yield_now().await;
-                }
+                sleep(s(1)).await;
+                assert!(!checks_again || lock.check().is_ok());
             }
             terms
         });

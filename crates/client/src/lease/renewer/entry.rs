@@ -21,8 +21,8 @@ pub(super) struct Lease {
 
 impl Lease {
     pub(super) fn new(granted: &Granted) -> Self {
-        let Granted { timing, time: LeaseTime { sent_at, remaining, is_final, queue_length }, jitter } =
-            *granted;
+        let Granted { timing, time, jitter, ends_at_limit } = *granted;
+        let LeaseTime { sent_at, remaining, is_final, queue_length } = time;
         // The jitter shortens the renewal interval by up to a tenth.
         let renew_every = timing.renew_every - timing.renew_every / 10_000 * jitter.min(1_000);
         let deadline = deadline(timing, sent_at, remaining);
@@ -31,11 +31,12 @@ impl Lease {
             doubt_at: (!is_final).then(|| sent_at.plus(timing.doubt_after()).min(deadline)),
             failing: false,
             is_final,
+            ends_at_limit: ends_at_limit || is_final,
             queue_length,
             lost: None,
         };
         // The answer to a repeated acquire may leave less than the TTL, and then the first renewal comes sooner.
-        let renew_at = sent_at.plus(renew_every.min(remaining / 3));
+        let renew_at = if ends_at_limit { sent_at } else { sent_at.plus(renew_every.min(remaining / 3)) };
         Self { timing, facts, is_on_its_way: false, renew_every, renew_at, failed: 0, is_doubted: false }
     }
 
@@ -110,6 +111,7 @@ impl Lease {
         // The server never shortens a lease, so the later of two deadlines is right.
         self.facts.deadline = self.facts.deadline.max(deadline(self.timing, sent_at, remaining));
         self.facts.is_final |= is_final;
+        self.facts.ends_at_limit = self.facts.is_final;
         self.facts.queue_length = queue_length;
         self.facts.failing = false;
         let doubt_at = sent_at.plus(self.timing.doubt_after()).min(self.facts.deadline);

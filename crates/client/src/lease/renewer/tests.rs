@@ -43,7 +43,7 @@ fn leases_that_wait_for_room_are_looked_at_once_and_go_by_their_deadline() {
     let mut renewer = Renewer::default();
     for key in keys.clone() {
         let sent_at = Moment::at(Duration::from_millis(keys.end - key));
-        renewer.keep(RenewalKey(key), &Granted { timing, time: time(sent_at), jitter: 0 });
+        renewer.keep(RenewalKey(key), &Granted::new(timing, time(sent_at), 0));
     }
     let now = Moment::at(Duration::from_secs(12));
 
@@ -88,7 +88,7 @@ fn no_answer_clock_or_option_breaks_an_invariant() {
             match below(16) {
                 0..3 => {
                     if let Ok(timing) = Timing::new(ttl, (below(2) == 0).then_some(every), None) {
-                        let granted = Granted { timing, time, jitter: connections };
+                        let granted = Granted::new(timing, time, connections);
                         reported.push(renewer.keep(RenewalKey(reported.len() as u64), &granted));
                     }
                 }
@@ -233,6 +233,7 @@ impl PlayLine {
     fn granted(&self, now: Moment) -> Granted {
         let timing = self.timing().unwrap();
         Granted {
+            ends_at_limit: false,
             timing,
             time: LeaseTime {
                 sent_at: self.time("sent").map_or(now, Moment::at),

@@ -9,7 +9,9 @@ use crate::links::link_status::LinkStatus;
 use crate::network::connector::NodeConnector;
 use crate::protocol::wire;
 use kunci_api::wire::Code;
-use kunci_api::wire::native::{self, AnnouncedLeader, Answer, CellFields, Outcome, ServerLine};
+use kunci_api::wire::native::{
+    self, AnnouncedLeader, Answer, CellFields, Outcome, ServerLine, VERSION_WITH_SESSIONS,
+};
 use kunci_process::BoxedStream;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,6 +75,14 @@ impl Conversation {
                 return Err("closed before a welcome".to_owned());
             }
             let read = self.lines.take_all(|line| match wire::read(line) {
+                Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Welcome(said), .. }, _)))
+                    if said.version < VERSION_WITH_SESSIONS =>
+                {
+                    Err(ConversationEnd::broken(format!(
+                        "the node speaks version {} of the protocol: expected {VERSION_WITH_SESSIONS}; upgrade the node",
+                        said.version
+                    )))
+                }
                 Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Welcome(said), .. }, _))) => {
                     self.carries_acquires = connector.takes_best_effort || !said.is_best_effort();
                     welcome = Some(Some(Welcome::read(&said, None)));

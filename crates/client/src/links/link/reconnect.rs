@@ -9,6 +9,7 @@ use crate::network::call_error::CallError;
 use crate::network::connector::NodeConnector;
 use kunci_process::{sleep_until, timeout};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -162,6 +163,11 @@ impl LinkTask {
         Ok(conversation)
     }
 
+    /// Whether a broken connection is made again although no request needs it.
+    fn connects_unasked(&self) -> bool {
+        !self.status.is_of_other_cell() && !self.cluster_view.is_replaced.load(Ordering::Relaxed)
+    }
+
     /// Waits until `retry_at`. A request that comes after `not_before` ends the wait at once; an earlier one fails.
     async fn pause(
         &self,
@@ -173,7 +179,9 @@ impl LinkTask {
         loop {
             tokio::select! {
                 biased;
-                () = sleep_until(retry_at), if !self.status.is_of_other_cell() => return PauseEnd::Over(None),
+                () = sleep_until(retry_at), if self.connects_unasked() => if self.connects_unasked() {
+                    return PauseEnd::Over(None);
+                },
                 () = self.status.wanted.notified() => if kunci_process::now() >= not_before {
                     return PauseEnd::Over(None);
                 },
