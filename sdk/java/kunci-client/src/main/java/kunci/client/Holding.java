@@ -53,6 +53,9 @@ final class Holding {
   /** When the holder's own limit ends the lock. Only the keeper sets it. */
   volatile long endsAt = Long.MAX_VALUE;
 
+  /** The deadline at the hold limit that a grant in a session has named, once that is near. */
+  volatile long grantedLimit = Long.MAX_VALUE;
+
   /** How many waited at the last renewal. */
   volatile long queueLength;
 
@@ -226,7 +229,10 @@ final class Holding {
 
   private Loss lossByTime(long now) {
     Facts known = facts;
-    return now >= endsAt && endsAt <= known.deadline() ? Loss.HOLD_LIMIT : known.lossAt(now);
+    boolean isAtLimit =
+        (now >= endsAt && endsAt <= known.deadline())
+            || (now >= grantedLimit && grantedLimit == known.deadline());
+    return isAtLimit ? Loss.HOLD_LIMIT : known.lossAt(now);
   }
 
   private Loss lossAt(long now) {

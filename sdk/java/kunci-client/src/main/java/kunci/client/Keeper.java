@@ -89,6 +89,7 @@ final class Keeper {
   /** Gives a lock of a session its own time, and renews it at once. */
   void keepSingly(Holding holding, Renewal.Renewed time) {
     Facts facts = schedule(holding.key, holding.timing, time);
+    holding.grantedLimit = facts.deadline();
     renewer.renewBy(holding.key, cell.clock.now());
     publish(new Renewer.Change(holding.key, facts));
   }
