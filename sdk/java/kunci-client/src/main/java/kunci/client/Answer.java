@@ -140,7 +140,7 @@ sealed interface Answer {
             "the node refused this client's access token, which is wrong, revoked or expired: "
                 + "`kunci access token new` makes a new one");
       }
-      return System.getenv("KUNCI_ACCESS_TOKEN_WITHHELD") == null
+      return System.getenv("KUNCI_ACCESS_WITHHELD") == null
           ? this
           : withDetail(
               words()

@@ -1,5 +1,6 @@
 package kunci.client.junit;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -20,6 +21,22 @@ class AccessTest {
       var error = assertThrows(KunciException.class, stranger.lock("r")::acquire);
       assertTrue(error.getMessage().contains("this client's access token"), error.getMessage());
     }
+  }
+
+  @Test
+  void aTokenThatExecHasWithheldIsNamedAsTheCause(TestServer kunci) throws Exception {
+    var builder =
+        new ProcessBuilder(
+            System.getProperty("java.home") + "/bin/java",
+            "-XX:TieredStopAtLevel=1",
+            "-cp",
+            System.getProperty("java.class.path"),
+            SessionTest.Child.class.getName(),
+            kunci.endpoint(),
+            "r");
+    builder.environment().put("KUNCI_ACCESS_WITHHELD", "1");
+    String output = new String(builder.start().getErrorStream().readAllBytes(), UTF_8);
+    assertTrue(output.contains("--pass-access-token"), output);
   }
 
   @Test
