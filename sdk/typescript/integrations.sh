@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Tests the package that check.sh has built with node-cron, PostgreSQL, MariaDB and OpenTelemetry, and on the oldest
-# supported Node. It needs micromamba, and Debian's PostgreSQL and MariaDB. KUNCI_MYSQL_BIN may name a directory with
-# MySQL's mysqld and mysql, which then replace MariaDB.
+# Tests the package that check.sh has built with node-cron, PostgreSQL, MariaDB, OpenTelemetry, bundlers and test
+# runners, and on the oldest supported Node. It needs micromamba, and Debian's PostgreSQL and MariaDB. KUNCI_MYSQL_BIN may
+# name a directory with MySQL's mysqld and mysql, which then replace MariaDB.
 set -euo pipefail
 # It builds no holder, so with BUILD_ONLY=1 it has nothing to do.
 [[ -z ${BUILD_ONLY:-} ]] || exit 0

@@ -8,6 +8,7 @@ import { rmSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { inline } from "./inline.js";
 
 /** @type {typeof import("typescript")} An import would first search the compiler's whole source for its exports. */
 const ts = createRequire(import.meta.url)("typescript");
@@ -38,7 +39,7 @@ function changedAt(path) {
 }
 
 // npm runs `prepare` twice in a clone.
-const isBuilt = fileNames.every((name) => changedAt(name) < changedAt("dist/esm/package.json"));
+const isBuilt = fileNames.every((name) => changedAt(name) < changedAt("dist/esm/engine/worker-source.js"));
 if (isBuilt && process.env.npm_lifecycle_event === "prepare") process.exit();
 
 build("dist/cjs", "commonjs", {
@@ -48,3 +49,8 @@ build("dist/cjs", "commonjs", {
   isolatedDeclarations: true,
 });
 build("dist/esm", "module", { noLib: true });
+
+// `src/engine/worker-source.ts` says why the worker thread's program is a string.
+const workerSource = JSON.stringify(inline("dist/cjs", "engine/worker-main.js"));
+ts.sys.writeFile("dist/cjs/engine/worker-source.js", `exports.WORKER_SOURCE = ${workerSource};\n`);
+ts.sys.writeFile("dist/esm/engine/worker-source.js", `export const WORKER_SOURCE = ${workerSource};\n`);

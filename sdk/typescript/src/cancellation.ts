@@ -1,8 +1,7 @@
 // Cancels a call wherever it is waiting, and listens to the callers' abort signals.
 
 import { addAbortListener } from "node:events";
-import { clearTimeout } from "node:timers";
-import { startTimer } from "./timers.js";
+import { Timer } from "./timers.js";
 
 /**
  * The cancellation of one call, which waits for one thing at a time. Each acquire and release has one, so it
@@ -41,17 +40,17 @@ export class Cancellation {
 
   /** During the sleep, `wakers` has a function that ends it early. */
   async sleep(ms: number, wakers?: Set<() => void>): Promise<void> {
-    let timer: NodeJS.Timeout | undefined;
+    let timer: Timer | undefined;
     let wake: (() => void) | undefined;
     try {
       await this.wait<void>((resolve) => {
-        timer = startTimer(ms, resolve);
+        timer = new Timer(ms, resolve);
         wake = resolve;
         wakers?.add(wake);
       });
     } finally {
       if (wake) wakers?.delete(wake);
-      clearTimeout(timer);
+      timer?.clear();
     }
   }
 }

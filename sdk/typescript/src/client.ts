@@ -1,6 +1,6 @@
 // Defines the public client, and chooses whether it runs on the event loop or on a worker thread.
 
-import { bootClock, systemClock } from "./clock.js";
+import { systemClock } from "./clock.js";
 import { Core } from "./core.js";
 import { Election } from "./election.js";
 import type { Engine, LockSpec } from "./engine/engine.js";
@@ -52,7 +52,8 @@ export class Client implements AsyncDisposable {
   /**
    * Connects, and resolves once a node has answered.
    *
-   * @throws {@link KunciError} of the kind `invalid` for an option, or `unreachable` when no address answers.
+   * @throws {@link KunciError} of the kind `invalid` for an option or when no thread can start, or `unreachable` when no
+   * address answers.
    */
   static async connect(options: ClientOptions & Abortable = {}): Promise<Client> {
     const settings = settingsOf(options);
@@ -61,9 +62,9 @@ export class Client implements AsyncDisposable {
     const clock = options.clock ?? systemClock;
     const api = new HttpApi(settings, () => engine.nodes());
     const engine: Engine =
-      options.renewOn === "worker"
-        ? new WorkerEngine({ settings, clockLead: bootClock.lead, testClock: options.clock?.memory }, clock)
-        : new LoopEngine(settings, clock);
+      options.renewOn === "loop"
+        ? new LoopEngine(settings, clock)
+        : new WorkerEngine({ settings, testClock: options.clock?.memory }, clock);
     const core = new Core(engine, clock, settings.owner, hooks);
     try {
       await core.call(options.signal, (cancellation) =>

@@ -2,8 +2,8 @@
 
 import { openSync, readSync } from "node:fs";
 import { uptime } from "node:os";
-import { hrtime } from "node:process";
 import { messageOf, warn } from "./errors.js";
+import { steadyNow } from "./timers.js";
 
 /** Milliseconds since some moment. They never go back. */
 export interface Clock {
@@ -103,12 +103,7 @@ function openUptime(): () => number {
   }
 }
 
-function monotonic(): number {
-  const [seconds, nanoseconds] = hrtime();
-  return seconds * 1e3 + nanoseconds / 1e6;
-}
-
-export const bootClock: BootClock = new BootClock({ monotonic, uptime: uptimeMs, wall: Date.now });
+export const bootClock: BootClock = new BootClock({ monotonic: steadyNow, uptime: uptimeMs, wall: Date.now });
 
 /** On macOS and Windows the monotonic clock itself goes on during a suspend. */
-export const systemClock: Clock = process.platform === "linux" ? bootClock : { now: monotonic };
+export const systemClock: Clock = process.platform === "linux" ? bootClock : { now: steadyNow };

@@ -8,7 +8,7 @@ import type { Engine, KeptLease, LeaseNames } from "./engine/engine.js";
 import { hasKind, LockLostError, messageOf, warn } from "./errors.js";
 import type { Hooks } from "./hooks.js";
 import { isEnding, type LockState, type Loss, lossAt, remainingAt, stateAt } from "./lease/state.js";
-import { keepAlive } from "./timers.js";
+import { keepAlive, soon } from "./timers.js";
 import type { Transferred } from "./transferred.js";
 import type { Recipient } from "./wire/request.js";
 
@@ -47,7 +47,7 @@ export class Holding {
     this.#lease = lease;
     this.#heldSince = context.clock.now();
     // The program's listeners run after the engine has done its step.
-    lease.onChange = () => queueMicrotask(() => this.#changed());
+    lease.onChange = () => soon(() => this.#changed());
     if (lease.facts.lost) lease.onChange();
   }
 

@@ -87,10 +87,9 @@ export interface ClientOptions {
   /** The path of a file with the access token. It is read again when a node refuses the token. */
   readonly accessTokenFile?: string | undefined;
   /**
-   * Where locks are renewed. With `"loop"`, the default, a program that blocks its event loop for two thirds
-   * of a TTL may lose the lock. With `"worker"` the client runs on a thread of its own, and the locks stay
-   * held, even by a program that hangs. {@link HeldLock.check} stays correct during synchronous work. A bundler must then
-   * leave the package external, because the thread starts from one of its files.
+   * Where locks are renewed. With `"worker"`, the default, one thread renews for all clients, so the locks stay held
+   * during synchronous work, and even in a program that hangs. `"loop"` is for runtimes without threads: there, a
+   * program that blocks its event loop for two thirds of a TTL may lose its locks.
    */
   readonly renewOn?: "loop" | "worker" | undefined;
   /** Callbacks for the time that an acquire took, the time that a lock was held, and its loss. */
@@ -238,8 +237,9 @@ export function settingsOf(options: ClientOptions): Settings {
     throw invalid('the options of the client are no object: expected { endpoints: "host:port" }');
   }
   checkObject("the client", options, CLIENT_NAMES);
-  if (options.clock != null && typeof options.clock.now !== "function") throw invalid("clock is no TestClock");
-  const { renewOn = "loop" } = options;
+  // Only the memory of a real one moves the clock of the worker thread too.
+  if (options.clock != null && !options.clock.memory) throw invalid("clock is no TestClock");
+  const { renewOn = "worker" } = options;
   const security = securityOf(options);
   if (renewOn !== "loop" && renewOn !== "worker") throw invalid(`renewOn is ${renewOn}: expected loop or worker`);
   const guard = guardOfAncestor(process.env.KUNCI_GUARD);

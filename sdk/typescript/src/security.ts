@@ -28,14 +28,16 @@ interface SecurityOptions {
 export function securityOf(options: SecurityOptions): AccessTokenSource & { tls: TlsFiles | undefined } {
   // The variables belong to the cluster of KUNCI_ENDPOINTS, and its token must not go to another.
   const env = options.endpoints == null ? process.env : {};
-  return { tls: tlsFilesOf(options, env), ...accessTokenOf(options, env) };
+  const isTokenWithheld = Boolean(process.env.KUNCI_ACCESS_WITHHELD);
+  return { tls: tlsFilesOf(options, env), ...accessTokenOf(options, env), isTokenWithheld };
 }
 
 function accessTokenOf(options: SecurityOptions, env: NodeJS.ProcessEnv): AccessTokenSource {
   const { accessToken } = options;
   if (accessToken !== undefined) {
-    if (options.accessTokenFile === undefined) return { accessToken, accessTokenFile: undefined };
-    throw invalid("both accessToken and accessTokenFile are set: use one of them");
+    if (options.accessTokenFile !== undefined)
+      throw invalid("both accessToken and accessTokenFile are set: use one of them");
+    return { accessToken: checkAccessToken("the access token", accessToken), accessTokenFile: undefined };
   }
   const accessTokenFile = fileOf("accessTokenFile", options, env);
   if (accessTokenFile || !env.KUNCI_ACCESS_TOKEN) return { accessToken, accessTokenFile };

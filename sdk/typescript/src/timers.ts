@@ -1,22 +1,46 @@
-// Time limits, and what keeps the process alive.
+// Timers, time limits, and what keeps the process alive.
 //
-// No socket, thread or timer of a client holds the event loop open by itself: only `keepAlive` does. The
-// timers are imported, so that a test which fakes the global ones doesn't stop the renewals.
+// No socket, thread or timer of a client holds the event loop open by itself: only `keepAlive` does.
+//
+// The fake timers of jest, vitest and node:test replace the global timers, those of `node:timers`, `process.hrtime`,
+// `process.nextTick` and `queueMicrotask`, and may do so before this library is loaded. So the library uses none of them.
 
-import { performance } from "node:perf_hooks";
-import { clearImmediate, clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from "node:timers";
+import { Socket } from "node:net";
+import { MessageChannel, type MessagePort } from "node:worker_threads";
 
-/** Node runs a timer with a longer delay at once. */
+/** The longest delay of one of Node's timers. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 /** A timer that is this late shows that the event loop was blocked. */
 const BLOCKED_MS = 250;
 
-/** Returns milliseconds on the clock of the timers. It is for connections and pauses, never for leases. */
-export const steadyNow: () => number = performance.now.bind(performance);
+const { uptime } = process;
 
-/** Starts a timer that doesn't keep the process alive. */
-export function startTimer(ms: number, ring: () => void): NodeJS.Timeout {
-  return setTimeout(ring, Math.min(Math.max(Math.ceil(ms), 1), DELAY_MS_MAX)).unref();
+/** Returns milliseconds on the monotonic clock, which all threads share. Leases need a clock that counts a suspend. */
+export function steadyNow(): number {
+  return uptime() * 1e3;
+}
+
+/** Calls `work` in a microtask. */
+export function soon(work: () => void): void {
+  void Promise.resolve().then(work);
+}
+
+/** A timer of any length that doesn't keep the process alive. It is the idle timeout of a socket that never connects. */
+export class Timer {
+  readonly #socket = new Socket();
+
+  constructor(ms: number, ring: () => void) {
+    this.#start(ms, ring);
+  }
+
+  clear(): void {
+    this.#socket.setTimeout(0);
+  }
+
+  #start(ms: number, ring: () => void): void {
+    if (ms > DELAY_MS_MAX) this.#socket.setTimeout(DELAY_MS_MAX, () => this.#start(ms - DELAY_MS_MAX, ring));
+    else this.#socket.setTimeout(Math.max(Math.ceil(ms), 1), ring);
+  }
 }
 
 /**
@@ -25,35 +49,36 @@ export function startTimer(ms: number, ring: () => void): NodeJS.Timeout {
  */
 export class TimeLimit {
   readonly endsAt: number;
-  #timer: NodeJS.Timeout;
-  #immediate: NodeJS.Immediate | undefined;
+  #timer: Timer;
 
   constructor(ms: number, onOver: () => void) {
+    // A timer that another one starts rings in a later turn of the loop.
     const afterReading = () => {
-      this.#immediate = setImmediate(onOver);
+      this.#timer = new Timer(1, onOver);
     };
     this.endsAt = steadyNow() + ms;
-    this.#timer = startTimer(ms, () => {
+    this.#timer = new Timer(ms, () => {
       if (steadyNow() - this.endsAt < BLOCKED_MS) afterReading();
-      else this.#timer = startTimer(BLOCKED_MS, afterReading);
+      else this.#timer = new Timer(BLOCKED_MS, afterReading);
     });
   }
 
   clear(): void {
-    clearTimeout(this.#timer);
-    clearImmediate(this.#immediate);
+    this.#timer.clear();
   }
 }
 
 let awaitedCount = 0;
-let aliveTimer: NodeJS.Timeout | undefined;
+/** It carries no message, and only holds the event loop open. */
+let alivePort: MessagePort | undefined;
 
 /** Keeps the process alive until `work` has settled. */
 export async function keepAlive<T>(work: T | PromiseLike<T>): Promise<T> {
-  if (awaitedCount++ === 0) aliveTimer = setInterval(() => {}, DELAY_MS_MAX);
+  alivePort ??= new MessageChannel().port1;
+  if (awaitedCount++ === 0) alivePort.ref();
   try {
     return await work;
   } finally {
-    if (--awaitedCount === 0) clearInterval(aliveTimer);
+    if (--awaitedCount === 0) alivePort.unref();
   }
 }

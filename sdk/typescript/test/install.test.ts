@@ -18,7 +18,7 @@ const BOTH_WAYS = `
       const imported = await import(name);
       for (const [key, value] of Object.entries(require(name))) assert.equal(imported[key], value, key);
     }
-    const client = await Client.connect({ renewOn: "worker" });
+    const client = await Client.connect();
     const watch = await client.watch("r");
     await client.with("r", {}, async () => console.log((await client.list("r")).locks.length));
     for await (const { kind } of watch) return console.log(kind);
@@ -60,28 +60,13 @@ for (const origin of ["git+file:", ".tgz"]) {
   });
 }
 
-test("a program that is bundled as an ES module takes a lock", async (t) => {
+test("a minified bundle starts its thread and takes a lock, far from the package", async (t) => {
   const cwd = temporaryDirectory(t);
   writeFileSync(join(PROJECT, "first.mjs"), codeBlocks("js")[0]?.source ?? "");
-  const esbuild = "../node_modules/.bin/esbuild first.mjs --bundle --platform=node --format=esm";
+  const esbuild = "../node_modules/.bin/esbuild first.mjs --bundle --platform=node --format=esm --minify";
   writeFileSync(join(cwd, "bundle.mjs"), (await promisify(exec)(esbuild, { cwd: PROJECT })).stdout);
   const { endpoint } = await TestServer.forTest(t);
   assert.match((await runNode(["bundle.mjs"], { endpoint, cwd })).stdout, /^ship under token \d+$/m);
-});
-
-test("a bundle that renews on a worker says that the package has to stay outside it", async (t) => {
-  const program = `import { Client } from "kunci-client";
-    Client.connect({ renewOn: "worker" }).then(() => "connected", (error) => error.message).then(console.log);`;
-  writeFileSync(join(PROJECT, "worker.mjs"), program);
-  const { endpoint } = await TestServer.forTest(t);
-  const runBundle = async (file: string, flags: string) => {
-    const esbuild = `../node_modules/.bin/esbuild worker.mjs --bundle --platform=node --outfile=${file} ${flags}`;
-    await promisify(exec)(esbuild, { cwd: PROJECT });
-    return (await runNode([file], { endpoint, cwd: PROJECT })).stdout;
-  };
-  assert.match(await runBundle("bundle.cjs", "--format=cjs"), /--external:kunci-client/);
-  assert.match(await runBundle("bundle.mjs", "--format=esm"), /--external:kunci-client/);
-  assert.equal(await runBundle("bundle.cjs", "--format=cjs --external:kunci-client"), "connected\n");
 });
 
 test("the package.json at the repository's root describes the same package", () => {

@@ -52,7 +52,7 @@ test("names and times that can't work are refused before any request", async (t)
     await assert.rejects(client.status(name), INVALID);
   }
   for (const option of ["ttlMs", "waitMs", "renewEveryMs", "lockDelayMs", "owner", "requestId", "shared", "permits"]) {
-    for (const value of [-1, NaN, 1e300, "", null])
+    for (const value of [-1, NaN, "", null, ...(option === "waitMs" ? [] : [1e300])])
       await assert.rejects(client.acquire("r", { [option]: value }), INVALID);
   }
   await assert.rejects(client.acquireAll("orders"), INVALID);
@@ -186,7 +186,9 @@ test("a slow name lookup doesn't count against the limit of the connection", asy
     lookup.mock.restore();
     syncBuiltinESMExports();
   });
-  await assert.doesNotReject(node.client({ endpoints: node.endpoint.replace("127.0.0.1", "slow.invalid") }));
+  await assert.doesNotReject(
+    node.client({ endpoints: node.endpoint.replace("127.0.0.1", "slow.invalid"), renewOn: "loop" }),
+  );
 });
 
 test("an empty key file is refused", async (t) => {

@@ -45,7 +45,7 @@ test("a closed client leaves no timer and no socket", async (t) => {
     const sockets = [];
     (await import("node:diagnostics_channel")).subscribe("net.client.socket", ({ socket }) => sockets.push(socket));
     const left = () => [timers.size > 0, sockets.some((socket) => !socket.destroyed)];
-    const client = await Client.connect({ endpoints: ["${node.endpoint}", "127.0.0.1:1"] });
+    const client = await Client.connect({ endpoints: ["${node.endpoint}", "127.0.0.1:1"], renewOn: "loop" });
     await client.with("r", {}, () => {});
     const before = left();
     await client.close();

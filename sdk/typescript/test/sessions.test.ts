@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { Client } from "../src/index.js";
 import { TestClock, TestServer } from "../src/testing.js";
+import { fakeNode, GRANT } from "./support/fake-node.js";
 import { blockTheLoop, ENGINES, KUNCI, runProgram, until, untilFree } from "./support/helpers.js";
 import { commandLine } from "./support/nodes.js";
 import { ask, refuse, relay } from "./support/relay.js";
@@ -161,4 +162,24 @@ test("a blocked loop sees the keeps of its session, and the loss of one lock in 
   });
 
   assert.deepEqual([kept.state, lost.state], ["held", "lost"]);
+});
+
+test("a lock whose raised limit wasn't heard of is released after its loss, and its session goes on", async (t) => {
+  const clock = new TestClock();
+  clock.freeze();
+  const node = await fakeNode(t, {
+    B: ({ answer }) => answer("B", "session=1 ttl_ms=1000 age_ms=0 lost=0"),
+    K: ({ answer }) => answer("K", "session=1 ttl_ms=1000 age_ms=0 lost=0"),
+    A: ({ answer, line }) => answer("A", `${GRANT} lost=0 end_age_ms=${line.startsWith("A near") ? 400 : 1e9}`),
+    N: () => {},
+  });
+  const client = await node.client({ sessions: true, clock });
+  const [near, far] = [await client.acquire("near", { ttlMs: 1_000 }), await client.acquire("far", { ttlMs: 1_000 })];
+  await until(() => node.heard("N").length > 0);
+
+  clock.leap(400);
+
+  assert.equal(await near.lost(), "hold_limit");
+  await until(() => node.heard("R").some(({ line }) => line.startsWith("R near")));
+  assert.equal(far.state, "held");
 });

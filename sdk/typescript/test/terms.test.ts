@@ -28,7 +28,7 @@ async function inTerm7(t: TestContext) {
   const clock = { now: systemClock.now() };
   t.mock.method(systemClock, "now", () => clock.now);
   const [old, next] = [await member(t, {}), await member(t, {})];
-  const client = await old.client({ endpoints: [old.endpoint, next.endpoint] });
+  const client = await old.client({ endpoints: [old.endpoint, next.endpoint], renewOn: "loop" });
   await old.announce(old, "term=7 here=true");
   await next.announce(old, "term=7");
   return { old, next, client, clock, lockOnce: async () => (await client.acquire("r")).release() };

@@ -5,7 +5,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type ClientOptions, type HeldLock } from "../src/index.js";
 import { TestServer } from "../src/testing.js";
-import { ENGINES, until, untilQueue } from "./support/helpers.js";
+import { ENGINES, setVariables, until, untilQueue } from "./support/helpers.js";
 
 async function start(t: TestContext, options: ClientOptions = {}) {
   const server = await TestServer.forTest(t);
@@ -127,6 +127,14 @@ test("with access, only the fixture's clients are let in, and a wrong token is n
   await using guesser = await Client.connect({ endpoints: server.endpoint, accessToken: "guessed" });
   await assert.rejects(guesser.status("r"), { code: "unauthenticated", message: /this client's access token/ });
   assert.equal((await (await server.client()).status("r")).held, false);
+});
+
+test("a token that kunci exec has kept to itself is named as the cause", async (t) => {
+  const { endpoint } = await TestServer.forTest(t, { access: true });
+  setVariables(t, { KUNCI_ACCESS_WITHHELD: "1" });
+  await using client = await Client.connect({ endpoints: endpoint });
+  for (const call of [() => client.acquire("r"), () => client.list()])
+    await assert.rejects(call, /--pass-access-token/);
 });
 
 test("a program that is missing or fails is named, with what to do", async () => {

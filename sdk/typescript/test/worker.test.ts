@@ -2,15 +2,21 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
 import { test } from "node:test";
+import type { Worker } from "node:worker_threads";
 import { TestServer } from "../src/testing.js";
 import { fakeNode } from "./support/fake-node.js";
-import { blockTheLoop, KUNCI, until, warningsOf } from "./support/helpers.js";
+import { blockTheLoop, ENGINES, KUNCI, runNode, runProgram, until, warningsOf } from "./support/helpers.js";
 
-test("a loop that is blocked past the TTL keeps its lock with a worker, and knows of its loss without", async (t) => {
+/** The newest thread, which all clients share. */
+let thread: Worker;
+process.on("worker", (worker) => {
+  thread = worker;
+});
+
+test("a loop that is blocked past the TTL keeps its lock by default, and knows of its loss without a worker", async (t) => {
   const server = await TestServer.forTest(t);
-  const [worker, loop] = [await server.client({ renewOn: "worker" }), await server.client()];
+  const [worker, loop] = [await server.client(), await server.client({ renewOn: "loop" })];
   // With such frequent renewals, only a stall of almost the whole TTL would cost the worker's lock.
   const options = { ttlMs: 8_000, renewEveryMs: 200 };
   const [kept, lost] = await Promise.all([worker.acquire("kept", options), loop.acquire("lost", options)]);
@@ -25,7 +31,7 @@ test("a loop that is blocked past the TTL keeps its lock with a worker, and know
 
 test("a blocked loop sees the loss that the worker hears of", async (t) => {
   const server = await TestServer.forTest(t);
-  const lock = await (await server.client({ renewOn: "worker" })).acquire("r", { renewEveryMs: 100 });
+  const lock = await (await server.client()).acquire("r", { renewEveryMs: 100 });
   const env = { ...process.env, KUNCI_ENDPOINTS: server.endpoint, KUNCI_LEASE_ID: lock.leaseId };
 
   execFileSync(KUNCI, ["release", "r"], { env, stdio: "pipe" });
@@ -36,7 +42,7 @@ test("a blocked loop sees the loss that the worker hears of", async (t) => {
 
 test("when the worker dies, its locks are lost and its calls end", async (t) => {
   const node = await fakeNode(t, { Q: () => {} });
-  const [[thread], client] = await Promise.all([once(process, "worker"), node.client({ renewOn: "worker" })]);
+  const client = await node.client();
   const lost = (await client.acquire("r")).lost();
 
   await Promise.all([assert.rejects(client.status("r"), { kind: "closed" }), thread.terminate()]);
@@ -48,7 +54,7 @@ test("when the worker dies, its locks are lost and its calls end", async (t) => 
 test("a loss is pushed at the deadline, even if the worker's exit is never reported", async (t) => {
   const server = await TestServer.forTest(t);
   await server.freeze();
-  const [[thread], client] = await Promise.all([once(process, "worker"), server.client({ renewOn: "worker" })]);
+  const client = await server.client();
   const { signal } = await client.acquire("r", { ttlMs: 1_000 });
 
   await thread.removeAllListeners("exit").terminate();
@@ -60,7 +66,7 @@ test("a loss is pushed at the deadline, even if the worker's exit is never repor
 
 test("the worker of a closed client ends with the last lock", async (t) => {
   const node = await fakeNode(t);
-  const [[thread], client] = await Promise.all([once(process, "worker"), node.client({ renewOn: "worker" })]);
+  const client = await node.client();
   const lock = await client.acquire("r");
   await client.close();
   await lock.release();
@@ -74,6 +80,46 @@ test("the worker's warnings reach the program", async (t) => {
     A: () => controller.abort(),
     C: ({ answer }) => answer("E", "code=forbidden applied=no"),
   });
-  await assert.rejects((await node.client({ renewOn: "worker" })).acquire("r", controller));
+  await assert.rejects((await node.client()).acquire("r", controller));
   await until(() => warnings.some((warning) => warning.startsWith("KunciWarning: a request for r wasn't cancelled")));
 });
+
+test("clients share one thread, which runs none of the program's preloads", async (t) => {
+  const source = `
+    let threads = 0;
+    process.on("worker", () => threads++);
+    process.env.NODE_OPTIONS = "--require ./missing.cjs";
+    const [one, other] = await Promise.all([Client.connect(), Client.connect({ accessToken: Buffer.from("token") })]);
+    await one.close();
+    console.log((await other.acquire("r")).state, threads);`;
+  assert.equal(await runProgram(source, await fakeNode(t)), "held 1");
+});
+
+test("an error from the thread has its caller in its stack", async (t) => {
+  const client = await (await fakeNode(t, { A: ({ answer }) => answer("E", "code=forbidden applied=no") })).client();
+  const placeOrder = async () => void (await client.acquire("r"));
+  await assert.rejects(placeOrder(), { name: "KunciError", code: "forbidden", stack: /placeOrder/ });
+});
+
+test("a program that may start no thread is told so, and doesn't fall back to its loop", async (t) => {
+  const permission = process.allowedNodeEnvironmentFlags.has("--permission") ? "" : "experimental-";
+  const source = `require("kunci-client").Client.connect().catch(({ kind, message }) => console.log(kind, message))`;
+  const { stdout } = await runNode([`--${permission}permission`, "--allow-fs-read=*", "-e", source], await fakeNode(t));
+  assert.match(stdout, /^invalid the thread that renews locks can't start .* --allow-worker$/m);
+});
+
+for (const renewOn of ENGINES) {
+  test(`a lock works under mock timers that are older than the import (${renewOn})`, async (t) => {
+    let renewals = 0;
+    const node = await fakeNode(t, { N: ({ answer }) => answer("N", `ttl_ms=30000 queue=${Number(++renewals > 2)}`) });
+    const source = `
+      require("node:test").mock.timers.enable();
+      require("kunci-client").Client.connect({ renewOn: "${renewOn}" }).then(async (client) => {
+        const lock = await client.acquire("r", { renewEveryMs: 50 });
+        while (lock.queueLength === 0) await client.status("r");
+        await lock.release();
+        console.log("released");
+      });`;
+    assert.match((await runNode(["-e", source], node)).stdout, /^released$/m);
+  });
+}

@@ -23,8 +23,6 @@ type CellAnswer = KeptLease | KunciError | NotHere;
 
 /** The pause of a waiter during an outage. A new leader keeps its turn for 2 s. */
 const OUTAGE_PAUSE_MS = 500;
-/** A server may drop an absent waiter just as its repeat arrives, and then answers within this time. */
-const DROPPED_WITHIN_MS = 1_000;
 /** How long a cell without a leader may take to redirect. */
 const REDIRECT_WITHIN_MS = 1_000;
 
@@ -39,6 +37,8 @@ export class Acquisition {
   #hasQueued = false;
   /** Whether the server has dropped the current request while this client was away. */
   #wasDropped = false;
+  /** Until when a request that may be in a queue, and its grant, outlast an outage. */
+  #outlastsUntil = -Infinity;
 
   constructor(cells: Cells, spec: LockSpec, cancellation: Cancellation) {
     this.#cells = cells;
@@ -103,6 +103,7 @@ export class Acquisition {
     const beganAt = links.clock.now();
     const rest = () => afterWaiting(request, links.clock.now() - beganAt);
     if (request.wait === "try" || settings.outageMs !== undefined) return this.#askOwner(request);
+    this.#outlastsUntil = beganAt + request.wait;
     for (let repeats = 0; ; repeats++) {
       let failure: KunciError;
       try {
@@ -114,11 +115,9 @@ export class Acquisition {
         failure = error;
       }
       const [cell = this.#cells.entry] = this.#inDoubt.keys();
-      const leftMs = beganAt + request.wait - links.clock.now();
-      if (leftMs > 0) {
-        await this.#cancellation.sleep(Math.min(OUTAGE_PAUSE_MS, leftMs), cell.links.onNewLeader);
-        continue;
-      }
+      const leftMs = () => this.#outlastsUntil - links.clock.now();
+      if (leftMs() > 0) await this.#cancellation.sleep(Math.min(OUTAGE_PAUSE_MS, leftMs()), cell.links.onNewLeader);
+      if (leftMs() > 0) continue;
       // The server's time stood still during the outage, so a cluster that is back still has the request waiting.
       const isBack = repeats > 0 && failure.kind === "unreachable" && cell.links.has("up");
       throw isBack ? timedOut("unknown") : failure;
@@ -190,9 +189,8 @@ export class Acquisition {
       if (outcome === BEST_EFFORT) return bestEffort(retries.certainty);
       if (outcome.type !== "refused" || outcome.certainty === "unknown") retries.certainty = "unknown";
       if (outcome.type === "refused") {
-        // An operator's cancel reaches a request that is waiting, and so comes later than the answer to its repeat.
-        const isAtOnce = outcome.isRepeated || links.clock.now() - sentAt < DROPPED_WITHIN_MS;
-        this.#wasDropped = retries.mayBeQueued && isAtOnce;
+        // An operator's cancel reaches a request that is waiting, so its answer isn't a repeated one.
+        this.#wasDropped = retries.mayBeQueued && outcome.isRepeated === true;
         const how = sessionEndingOf(outcome);
         if (how) session?.lose(how);
         const notHere = NotHere.from(outcome);
@@ -253,7 +251,8 @@ export class Acquisition {
         if (renewal.type === "ended") return leaseEnded(renewal.how);
         // After a pause of the process, even this answer may be too old.
         if (renewal.type === "renewed" && links.clock.now() < deadlineOf(renewal, timing)) return renewal;
-        if (steadyNow() >= giveUpAt) {
+        if (links.clock.now() < this.#outlastsUntil) links.hurry();
+        else if (steadyNow() >= giveUpAt) {
           const message = "the lock was granted, and no server has answered since";
           throw new KunciError(message, { kind: "unreachable", certainty: "unknown", retry: "anytime" });
         }

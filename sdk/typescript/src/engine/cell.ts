@@ -1,12 +1,11 @@
 // A client's connections, leases and sessions in one cluster, and its calls with a fixed timeout, such as a release.
 
-import { setImmediate } from "node:timers";
 import { Cancellation } from "../cancellation.js";
 import { closed, KunciError, LockLostError, messageOf, warn, wrongAnswer } from "../errors.js";
 import { Links, type SharedByCells } from "../links/links.js";
 import { Round } from "../links/round.js";
 import { Tasks } from "../tasks.js";
-import { keepAlive, steadyNow, TimeLimit } from "../timers.js";
+import { keepAlive, steadyNow, TimeLimit, Timer } from "../timers.js";
 import type { Transferred } from "../transferred.js";
 import type { LeaseEnded, Outcome } from "../wire/answer.js";
 import { endingOf, errorOf, isMoving, PAUSE_MS, type Refusal } from "../wire/refusal.js";
@@ -95,7 +94,7 @@ export class Cell {
 
   /** One read may bring a grant and the end of its lease. So reports wait until the engine has the lease. */
   #leaseEnded(report: LeaseEnded): void {
-    if (this.#reports.push(report) === 1) setImmediate(() => this.leases.ended(this.#reports.splice(0)));
+    if (this.#reports.push(report) === 1) new Timer(1, () => this.leases.ended(this.#reports.splice(0)));
   }
 
   async #release(request: ReleaseRequest): Promise<void> {

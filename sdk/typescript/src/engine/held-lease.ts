@@ -5,7 +5,7 @@ import type { LeaseFacts, Loss } from "../lease/state.js";
 import type { Timing } from "../lease/timing.js";
 import type { Attempt } from "../links/round.js";
 import type { LeaderRequest } from "../wire/request.js";
-import type { KeptLease, LeaseNames } from "./engine.js";
+import type { KeptLease, LeaseNames, LockSpec } from "./engine.js";
 import { type Keeper, type Renewable, renewalOf } from "./keeper.js";
 import type { Session } from "./session.js";
 
@@ -13,22 +13,26 @@ export interface LeaseContext {
   readonly keeper: Keeper;
   /** Stops renewing a lease. */
   remove(key: number): void;
+  /** Lets a lease expire whose deadline has passed. */
+  forget(key: number): void;
 }
 
 export class HeldLease implements KeptLease, Renewable {
   readonly names: LeaseNames;
   readonly timing: Timing;
   readonly session: Session | undefined;
+  readonly lockDelayMs: number;
   follows: Session | undefined;
   queueLength = 0;
   onChange?: () => void;
   readonly #context: LeaseContext;
   #facts: LeaseFacts;
 
-  constructor(context: LeaseContext, names: LeaseNames, timing: Timing, start: Term | Session) {
+  constructor(context: LeaseContext, names: LeaseNames, { timing, lockDelayMs }: LockSpec, start: Term | Session) {
     this.#context = context;
     this.names = names;
     this.timing = timing;
+    this.lockDelayMs = lockDelayMs;
     if ("facts" in start) {
       this.session = this.follows = start;
       this.#facts = start.facts;
@@ -62,10 +66,9 @@ export class HeldLease implements KeptLease, Renewable {
   note(facts: LeaseFacts): void {
     this.#facts = facts;
     this.follows = undefined;
-    if (facts.lost) this.#context.remove(this.key);
+    if (facts.lost === "deadline" || facts.lost === "hold_limit") this.#context.forget(this.key);
+    else if (facts.lost) this.#context.remove(this.key);
     this.onChange?.();
-    // A renewal without an answer may have raised the limit, and further keeps would hold this lease for nobody.
-    if (facts.lost === "deadline") this.session?.lose("deadline");
   }
 
   lose(how: Loss): void {
@@ -74,6 +77,6 @@ export class HeldLease implements KeptLease, Renewable {
 
   /** Gives a lease in a session its own deadline and renewals. Only their answers tell of a raised hold limit. */
   renewSingly(term: Term): void {
-    this.note(this.#context.keeper.keep(this, term, "at_once"));
+    this.note(this.#context.keeper.keep(this, { ...term, isAtLimit: true }));
   }
 }

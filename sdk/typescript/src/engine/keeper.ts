@@ -1,14 +1,13 @@
 // Gives the renewer a clock and a network: one timer and the renewals for all leases and sessions in one cell.
 
-import { clearTimeout } from "node:timers";
-import type { Renewal, Term } from "../lease/lease.js";
+import type { Granted, Renewal } from "../lease/lease.js";
 import { Renewer } from "../lease/renewer.js";
 import type { LeaseFacts, Loss } from "../lease/state.js";
 import type { Timing } from "../lease/timing.js";
 import type { Links } from "../links/links.js";
 import { type Attempt, type Decided, Round } from "../links/round.js";
 import { Tasks } from "../tasks.js";
-import { startTimer } from "../timers.js";
+import { Timer } from "../timers.js";
 import { endingOf } from "../wire/refusal.js";
 import type { LeaderRequest } from "../wire/request.js";
 
@@ -39,7 +38,7 @@ export class Keeper {
   readonly #kept = new Map<number, Renewable>();
   /** Each round has all renewals of its key, from the first one on. */
   readonly #rounds = new Map<number, Round>();
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #ringsAt = Infinity;
 
   constructor(links: Links) {
@@ -55,10 +54,13 @@ export class Keeper {
   }
 
   /** Returns the first facts. */
-  keep(kept: Renewable, { sentAt, remainingMs, isFinal }: Term, first: "in_time" | "at_once" = "in_time"): LeaseFacts {
+  keep(
+    kept: Renewable,
+    { sentAt, remainingMs, isFinal, isAtLimit = false }: Omit<Granted, "timing" | "jitter">,
+  ): LeaseFacts {
     const { key, timing } = kept;
     const jitter = Math.random() * 1_000;
-    const facts = this.#renewer.keep(key, { sentAt, remainingMs, isFinal, timing, jitter, isDue: first === "at_once" });
+    const facts = this.#renewer.keep(key, { sentAt, remainingMs, isFinal, timing, jitter, isAtLimit });
     this.#kept.set(key, kept);
     this.#setTimer();
     return facts;
@@ -78,7 +80,7 @@ export class Keeper {
 
   /** Sends the renewals that are due, and publishes what time has changed. */
   look(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.clear();
     this.#ringsAt = Infinity;
     const { renew, changed } = this.#renewer.due(this.links.clock.now());
     for (const key of renew) void this.renewals.add(this.#renew(key));
@@ -88,7 +90,7 @@ export class Keeper {
 
   stop(): void {
     for (const [key, facts] of this.#renewer.giveUp()) this.#publish(key, facts);
-    clearTimeout(this.#timer);
+    this.#timer?.clear();
   }
 
   async #renew(key: number): Promise<void> {
@@ -126,9 +128,9 @@ export class Keeper {
     const { wakeAt } = this.#renewer;
     if (wakeAt >= this.#ringsAt) return;
     const now = this.links.clock.now();
-    clearTimeout(this.#timer);
+    this.#timer?.clear();
     this.#ringsAt = Math.min(wakeAt, now + TICK_MS);
-    this.#timer = startTimer(this.#ringsAt - now, () => this.look());
+    this.#timer = new Timer(this.#ringsAt - now, () => this.look());
   }
 }
 

@@ -50,7 +50,8 @@ export class Leases implements LeaseContext {
    */
   forget(key: number): void {
     const lease = this.#byKey.get(key);
-    if (lease && !lease.facts.isFinal) lease.session?.lose("deadline");
+    if (lease?.follows) lease.follows.lose("deadline");
+    else if (lease && !lease.facts.isFinal) lease.session?.releaseLater(lease);
     this.remove(key);
   }
 
@@ -63,12 +64,13 @@ export class Leases implements LeaseContext {
     }
   }
 
-  #add({ resource, also, owner, timing }: LockSpec, grant: GrantNames, start: Term | Session): HeldLease {
+  #add(spec: LockSpec, grant: GrantNames, start: Term | Session): HeldLease {
+    const { resource, also, owner, timing } = spec;
     const key = this.keeper.newKey();
     const { leaseId, token, epoch } = grant;
     const session = "proof" in start ? start.proof : undefined;
     const names = { key, cell: this.#cell, resource, also, owner, leaseId, token, epoch, ttlMs: timing.ttlMs, session };
-    const lease = new HeldLease(this, names, timing, start);
+    const lease = new HeldLease(this, names, spec, start);
     this.#byKey.set(key, lease);
     this.#byToken.set(token, [...(this.#byToken.get(token) ?? []), lease]);
     return lease;

@@ -1,4 +1,4 @@
-// The messages between a client and its worker thread.
+// The messages between the clients and their worker thread.
 
 import { DoneError, type ErrorFields, KunciError, LockLostError } from "../errors.js";
 import type { Loss } from "../lease/state.js";
@@ -7,9 +7,19 @@ import type { Recipient } from "../wire/request.js";
 import type { LeaseNames, LockSpec, Settings } from "./engine.js";
 
 export interface WorkerData {
-  readonly settings: Settings;
   readonly clockLead: BigInt64Array;
+}
+
+/** What the thread needs for a client's engine. */
+export interface Opening {
+  readonly settings: Settings;
   readonly testClock: SharedArrayBuffer | undefined;
+}
+
+/** The messages of one turn, each with the number of its client. */
+export interface Batch<Message> {
+  readonly sentAt: number;
+  readonly messages: readonly (readonly [client: number, message: Message])[];
 }
 
 /** A call of the engine's method of that name, which gets one reply. */
@@ -23,15 +33,17 @@ export type Order =
   | { readonly type: "transfer"; readonly names: LeaseNames; readonly to: Recipient };
 
 export type ToWorker =
+  | ({ readonly type: "open" } & Opening)
   | { readonly type: "order"; readonly id: number; readonly order: Order }
   | { readonly type: "cancel"; readonly id: number }
   | { readonly type: "forget"; readonly key: number }
-  | { readonly type: "seen" };
+  | { readonly type: "seen" | "stop" };
 
-export type FromWorker =
+export type FromWorker = ToClient | { readonly type: "warning"; readonly text: string };
+
+export type ToClient =
   | { readonly type: "resolved"; readonly id: number; readonly value: unknown }
   | { readonly type: "rejected"; readonly id: number; readonly error: PackedError }
-  | { readonly type: "warning"; readonly text: string }
   /** The leases with new facts. The worker sends the next such message only after this one was `seen`. */
   | { readonly type: "changed"; readonly keys: number[] };
 
@@ -43,7 +55,7 @@ export interface SharedLease {
 }
 
 /** A message keeps neither the class of an error nor its own fields. */
-interface PackedError extends ErrorFields {
+export interface PackedError extends ErrorFields {
   readonly message: string;
   readonly reason?: Loss;
   readonly isDone: boolean;

@@ -7,9 +7,10 @@ import { type LeaseFacts, type Loss, lossAt, stateAt } from "../lease/state.js";
 import type { Timing } from "../lease/timing.js";
 import type { Links } from "../links/links.js";
 import { type Attempt, Round } from "../links/round.js";
-import { TimeLimit } from "../timers.js";
+import { TimeLimit, Timer } from "../timers.js";
 import type { SessionGrant } from "../wire/answer.js";
 import type { LeaderRequest, SessionProof } from "../wire/request.js";
+import { cleanUp, releaseOf } from "./clean-up.js";
 import type { SessionFacts } from "./engine.js";
 import type { HeldLease } from "./held-lease.js";
 import { type Keeper, type Renewable, renewalOf } from "./keeper.js";
@@ -98,6 +99,16 @@ export class Session implements Renewable, SessionFacts {
     if (lease.facts.isFinal) this.forbidEnd();
     this.#members.delete(lease);
     if (this.#members.size === 0) this.#usedAt = this.#now;
+  }
+
+  /**
+   * A lease that was renewed singly is lost. A renewal without an answer may have raised its limit, and the keeps would
+   * then hold it for nobody. So it is released once an expiry would have passed the lock on.
+   */
+  releaseLater({ names, lockDelayMs }: HeldLease): void {
+    this.forbidEnd();
+    if (this.loss) return;
+    new Timer(this.timing.ttlMs + lockDelayMs, () => void cleanUp(releaseOf(names), this, this.#links));
   }
 
   /** Stops the keeps, and loses all leases. No end is sent, because work under them may still run. */

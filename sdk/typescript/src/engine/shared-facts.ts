@@ -5,7 +5,16 @@ import { ENDINGS, type LeaseFacts, type Loss } from "../lease/state.js";
 import type { KeptLease } from "./engine.js";
 
 const LOSSES: readonly (Loss | undefined)[] = [undefined, "deadline", "hold_limit", "client_gone", ...ENDINGS];
-const CELL = { deadline: 0, doubtAt: 1, isFailing: 2, isFinal: 3, lost: 4, queueLength: 5, isWritten: 6 } as const;
+const CELL = {
+  deadline: 0,
+  doubtAt: 1,
+  isFailing: 2,
+  isFinal: 3,
+  lost: 4,
+  queueLength: 5,
+  isWritten: 6,
+  isAtLimit: 7,
+} as const;
 const BYTES = Object.keys(CELL).length * BigInt64Array.BYTES_PER_ELEMENT;
 
 /**
@@ -30,6 +39,7 @@ export class SharedFacts {
     store(CELL.doubtAt, Math.floor(facts.doubtAt));
     store(CELL.isFailing, facts.isFailing);
     store(CELL.isFinal, facts.isFinal);
+    store(CELL.isAtLimit, facts.isAtLimit ?? false);
     store(CELL.queueLength, queueLength);
     store(CELL.isWritten, true);
   }
@@ -48,6 +58,7 @@ export class SharedFacts {
       doubtAt: load(CELL.doubtAt),
       isFailing: load(CELL.isFailing) === 1,
       isFinal: load(CELL.isFinal) === 1,
+      isAtLimit: load(CELL.isAtLimit) === 1,
       lost: LOSSES[load(CELL.lost)],
     };
   }

@@ -1,65 +1,53 @@
-// The engine for `renewOn: "worker"`: it passes each call to a thread, which has the connections and renews.
+// The default engine: it passes each call to the worker thread, which has the connections and renews.
+//
+// Results are copied before the program gets them. Under jest, the objects of a message have other prototypes than the
+// program's own.
 
-import { clearTimeout } from "node:timers";
-import { Worker } from "node:worker_threads";
 import type { Cancellation } from "../cancellation.js";
 import type { Clock } from "../clock.js";
-import { closed, invalid, messageOf, warn } from "../errors.js";
+import { closed } from "../errors.js";
 import { type LeaseFacts, remainingAt } from "../lease/state.js";
 import type { Nodes } from "../links/links.js";
 import type { Status } from "../status.js";
 import { Tasks } from "../tasks.js";
-import { keepAlive, startTimer } from "../timers.js";
+import { keepAlive, Timer } from "../timers.js";
 import type { Transferred } from "../transferred.js";
 import type { GrantNames } from "../wire/answer.js";
 import type { Recipient } from "../wire/request.js";
 import type { Engine, KeptLease, LeaseNames, LockSpec } from "./engine.js";
 import {
-  type FromWorker,
+  type Opening,
   type Order,
+  type PackedError,
+  packError,
   type SharedLease,
+  type ToClient,
   type ToWorker,
   unpackError,
-  type WorkerData,
 } from "./messages.js";
 import { SharedFacts } from "./shared-facts.js";
+import { Thread } from "./thread.js";
 
-interface Reply {
-  resolve(value: unknown): void;
-  reject(error: Error): void;
-}
-
-const NOT_BUNDLED =
-  'renewOn: "worker" starts a file of the package, which a bundle lacks: leave kunci-client out of the bundle, ' +
-  "as with esbuild's --external:kunci-client";
-
-function startWorker(workerData: WorkerData): Worker {
-  // In a CommonJS bundle, a module doesn't know its own file.
-  if (!import.meta.url) throw invalid(NOT_BUNDLED);
-  // The program's own flags, such as loaders and `--input-type`, aren't meant for this thread.
-  return new Worker(new URL("./worker-main.js", import.meta.url), { workerData, execArgv: [] });
-}
+/** The reply to an order, or why none will come. */
+type Reply = { readonly value: unknown } | { readonly error: PackedError };
 
 export class WorkerEngine implements Engine {
-  readonly #worker: Worker;
-  readonly #replies = new Map<number, Reply>();
+  readonly #thread = Thread.shared();
+  readonly #client: number;
+  readonly #replies = new Map<number, (reply: Reply) => void>();
   readonly #leases = new Map<number, KeptLease>();
-  readonly #deadlineTimers = new Map<number, NodeJS.Timeout>();
+  readonly #deadlineTimers = new Map<number, Timer>();
   readonly #clock: Clock;
   readonly #background = new Tasks();
   #lastId = 0;
+  /** The failed acquires whose requests the thread may still be taking back. */
+  #unsettledCount = 0;
   #whyGone: string | undefined;
 
-  constructor(workerData: WorkerData, clock: Clock) {
+  constructor(opening: Opening, clock: Clock) {
     this.#clock = clock;
-    this.#worker = startWorker(workerData);
-    this.#worker.on("message", (message: FromWorker) => this.#heard(message));
-    this.#worker.on("error", (error: NodeJS.ErrnoException) => {
-      const advice = error.code?.endsWith("MODULE_NOT_FOUND") ? `; ${NOT_BUNDLED}` : "";
-      this.#gone(`the client's worker thread has failed (${messageOf(error)})${advice}`);
-    });
-    this.#worker.on("exit", () => this.#gone("the client's worker thread has ended"));
-    this.#worker.unref();
+    this.#client = this.#thread.join({ heard: (message) => this.#heard(message), gone: (why) => this.#gone(why) });
+    this.#post({ type: "open", ...opening });
   }
 
   connected(): Promise<void> {
@@ -74,8 +62,7 @@ export class WorkerEngine implements Engine {
     try {
       return this.#keep(await this.#orderUntil({ type: "acquire", spec }, cancellation));
     } catch (error) {
-      // The process has to live until the thread has taken the request back.
-      void this.#background.add(this.#order({ type: "settled" }));
+      if (this.#unsettledCount++ === 0) void this.#background.add(this.#settle());
       throw error;
     }
   }
@@ -84,8 +71,9 @@ export class WorkerEngine implements Engine {
     return this.#keep(await this.#orderUntil({ type: "adopt", spec, grant }, cancellation));
   }
 
-  status(resource: string, cancellation: Cancellation): Promise<Status> {
-    return this.#orderUntil({ type: "status", resource }, cancellation);
+  async status(resource: string, cancellation: Cancellation): Promise<Status> {
+    const status = await this.#orderUntil<Status>({ type: "status", resource }, cancellation);
+    return status.held ? { ...status, permits: status.permits && { ...status.permits } } : { ...status };
   }
 
   probeClose(resource: string, closeMs: number, cancellation: Cancellation): Promise<void> {
@@ -97,14 +85,17 @@ export class WorkerEngine implements Engine {
     return this.#background.add(this.#order({ type: "release", names, closeMs }));
   }
 
-  transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {
+  async transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {
     this.#remove(names.key);
-    return this.#background.add(this.#order({ type: "transfer", names, to }));
+    const transferred = await this.#background.add(this.#order<Transferred>({ type: "transfer", names, to }));
+    return { ...transferred, resources: [...transferred.resources] };
   }
 
   forget(key: number): void {
     this.#remove(key);
     this.#post({ type: "forget", key });
+    // The program may be in synchronous work, during which the thread must not renew what counts as lost.
+    this.#thread.outbox.flush();
   }
 
   async finish(): Promise<void> {
@@ -123,7 +114,16 @@ export class WorkerEngine implements Engine {
 
   async stop(): Promise<void> {
     this.#gone("the client is closed");
-    await this.#worker.terminate();
+    this.#thread.leave(this.#client);
+  }
+
+  /** Keeps the process alive until the requests are taken back. Thousands may fail together, so they share an order. */
+  async #settle(): Promise<void> {
+    while (this.#unsettledCount > 0) {
+      const count = this.#unsettledCount;
+      await this.#order({ type: "settled" });
+      this.#unsettledCount -= count;
+    }
   }
 
   #keep({ names, memory, sessionMemory }: SharedLease): KeptLease {
@@ -148,22 +148,23 @@ export class WorkerEngine implements Engine {
   /** A thread that is stuck in a system call reports neither a deadline nor its own exit. */
   #watchDeadline(lease: KeptLease): void {
     const remainingMs = () => remainingAt(lease.facts, this.#clock.now());
-    const timer = startTimer(remainingMs(), () =>
-      remainingMs() > 0 ? this.#watchDeadline(lease) : lease.onChange?.(),
-    );
+    const timer = new Timer(remainingMs(), () => (remainingMs() > 0 ? this.#watchDeadline(lease) : lease.onChange?.()));
     this.#deadlineTimers.set(lease.names.key, timer);
   }
 
   #remove(key: number): void {
-    clearTimeout(this.#deadlineTimers.get(key));
+    this.#deadlineTimers.get(key)?.clear();
     this.#deadlineTimers.delete(key);
     this.#leases.delete(key);
   }
 
-  #order<T>(order: Order, id = ++this.#lastId): Promise<T> {
-    if (this.#whyGone !== undefined) return Promise.reject(closed("not_applied", this.#whyGone));
+  async #order<T>(order: Order, id = ++this.#lastId): Promise<T> {
+    if (this.#whyGone !== undefined) throw closed("not_applied", this.#whyGone);
     this.#post({ type: "order", id, order });
-    return keepAlive(new Promise<T>((resolve, reject) => this.#replies.set(id, { resolve, reject })));
+    const reply = await keepAlive(new Promise<Reply>((resolve) => this.#replies.set(id, resolve)));
+    // An error that is made here has the caller in its stack.
+    if ("error" in reply) throw unpackError(reply.error);
+    return reply.value as T;
   }
 
   /** A cancelled order still waits for its reply: a lease that came first has to reach who can release it. */
@@ -179,17 +180,13 @@ export class WorkerEngine implements Engine {
     }
   }
 
-  #heard(message: FromWorker): void {
+  #heard(message: ToClient): void {
     if (message.type === "changed") {
       this.#post({ type: "seen" });
       this.#changed(message.keys);
-    } else if (message.type === "warning") {
-      warn(message.text);
     } else {
-      const reply = this.#replies.get(message.id);
+      this.#replies.get(message.id)?.(message);
       this.#replies.delete(message.id);
-      if (message.type === "resolved") reply?.resolve(message.value);
-      else reply?.reject(unpackError(message.error));
     }
   }
 
@@ -199,12 +196,12 @@ export class WorkerEngine implements Engine {
 
   #gone(why: string): void {
     this.#whyGone ??= why;
-    for (const reply of this.#replies.values()) reply.reject(closed("unknown", this.#whyGone));
+    for (const reply of this.#replies.values()) reply({ error: packError(closed("unknown", this.#whyGone)) });
     this.#replies.clear();
     this.#changed(this.#leases.keys());
   }
 
   #post(message: ToWorker): void {
-    this.#worker.postMessage(message);
+    this.#thread.outbox.post(this.#client, message);
   }
 }

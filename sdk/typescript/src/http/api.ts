@@ -75,7 +75,7 @@ export class HttpApi {
       const refusal = parseProblem(text);
       if (status === 503) return { type: "passing", refusal, afterMs: PAUSE_MS };
       if (status === 401 && this.#accessToken.hasReplaced(token)) return this.#ask(address, get);
-      throw errorOf(refusal);
+      throw errorOf(this.#accessToken.explained(refusal));
     } catch (error) {
       exchange.close();
       get.signal.throwIfAborted();

@@ -17,8 +17,8 @@ export interface Granted extends Term {
   readonly timing: Timing;
   /** 0 to 1,000, so that leases that began together aren't renewed together. */
   readonly jitter: number;
-  /** Whether the first renewal is due at once. */
-  readonly isDue?: boolean;
+  /** See {@link LeaseFacts.isAtLimit}. The first renewal is then due at once. */
+  readonly isAtLimit?: boolean;
 }
 
 /** A try without a result: one of so many connections gave no answer, or a server can't decide now. */
@@ -45,15 +45,15 @@ export class Lease {
   #isDoubted = false;
 
   constructor(key: number, granted: Granted) {
-    const { timing, sentAt, remainingMs, isFinal, jitter } = granted;
+    const { timing, sentAt, remainingMs, isFinal, jitter, isAtLimit = false } = granted;
     this.key = key;
     this.timing = timing;
     this.#renewEveryMs = timing.renewEveryMs - (timing.renewEveryMs * Math.min(jitter, 1_000)) / 10_000;
     const deadline = deadlineOf(granted, timing);
     const doubtAt = Math.min(sentAt + timing.doubtAfterMs, deadline);
-    this.facts = { deadline, doubtAt, isFailing: false, isFinal, lost: undefined };
+    this.facts = { deadline, doubtAt, isFailing: false, isFinal, isAtLimit, lost: undefined };
     // A repeated grant has less than its TTL left, and is renewed sooner.
-    this.renewAt = granted.isDue ? sentAt : sentAt + Math.min(this.#renewEveryMs, remainingMs / 3);
+    this.renewAt = isAtLimit ? sentAt : sentAt + Math.min(this.#renewEveryMs, remainingMs / 3);
   }
 
   /** When the state changes by time alone. */
@@ -102,7 +102,7 @@ export class Lease {
     // The server never shortens a lease, so the later of two deadlines is right.
     const deadline = Math.max(this.facts.deadline, deadlineOf(term, this.timing));
     const doubtAt = Math.max(this.facts.doubtAt, Math.min(term.sentAt + this.timing.doubtAfterMs, deadline));
-    this.#note({ deadline, doubtAt, isFailing: false, isFinal: this.facts.isFinal || term.isFinal });
+    this.#note({ deadline, doubtAt, isFailing: false, isAtLimit: false, isFinal: this.facts.isFinal || term.isFinal });
     // After a late answer, the next renewal may be due at once, but never earlier than planned.
     this.renewAt = Math.max(this.renewAt, term.sentAt + this.#renewEveryMs);
     this.#failuresInARow = 0;

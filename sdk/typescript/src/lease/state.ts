@@ -36,6 +36,8 @@ export interface LeaseFacts {
   readonly isFailing: boolean;
   /** Whether no renewal extends it any more. */
   readonly isFinal: boolean;
+  /** Whether the deadline is the hold limit of a grant in a session, which a renewal may still raise. */
+  readonly isAtLimit?: boolean;
   readonly lost: Loss | undefined;
 }
 
@@ -45,7 +47,7 @@ export function isEnding(word: string | undefined): word is Ending {
 
 export function lossAt(facts: LeaseFacts, now: number): Loss | undefined {
   if (facts.lost || now < facts.deadline) return facts.lost;
-  return facts.isFinal ? "hold_limit" : "deadline";
+  return facts.isFinal || facts.isAtLimit ? "hold_limit" : "deadline";
 }
 
 export function stateAt(facts: LeaseFacts, now: number): LockState {

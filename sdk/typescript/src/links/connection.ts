@@ -211,7 +211,10 @@ export class Connection {
       const fits =
         op === "?" ? outcome.type === "refused" : op === call.request.op && resource === call.request.resource;
       if (!fits) throw new BadAnswer("it has the tag of another request");
-      call.finish({ type: "answered", outcome: this.#explained(outcome) });
+      call.finish({
+        type: "answered",
+        outcome: outcome.type === "refused" ? this.#accessToken.explained(outcome) : outcome,
+      });
     } else if (outcome.type === "ended") {
       this.#events.leaseEnded(outcome);
     } else if (outcome.type === "members") {
@@ -222,13 +225,6 @@ export class Connection {
       // A refusal without a tag is about the whole connection.
       this.close(detailOf(outcome));
     }
-  }
-
-  /** A node gives a caller with a bad token the same answer as one without any. */
-  #explained(outcome: Outcome): Outcome {
-    if (outcome.type !== "refused" || outcome.code !== "unauthenticated" || !this.#shownToken) return outcome;
-    const cause = "the node refused this client's access token, which is wrong, revoked or expired";
-    return { ...outcome, detail: `${cause}: \`kunci access token new\` makes a new one` };
   }
 
   #wantsNewerToken(outcome: Outcome): boolean {

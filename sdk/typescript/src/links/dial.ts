@@ -5,9 +5,8 @@
 
 import { lookup } from "node:dns/promises";
 import { connect, isIPv6, type Socket } from "node:net";
-import { clearTimeout } from "node:timers";
 import type { Cancellation } from "../cancellation.js";
-import { startTimer, TimeLimit } from "../timers.js";
+import { TimeLimit, Timer } from "../timers.js";
 import type { Address } from "./endpoints.js";
 
 /** A resolver usually repeats an unanswered question after 5 s. */
@@ -36,15 +35,15 @@ export async function dial({ host, port }: Address, cancellation: Cancellation):
 export async function firstToAnswer(ips: string[], port: number, cancellation: Cancellation): Promise<Socket> {
   const sockets: Socket[] = [];
   let failures = 0;
-  let timer: NodeJS.Timeout | undefined;
+  let timer: Timer | undefined;
   let first: Socket | undefined;
   let isOver = false;
   try {
     first = await cancellation.wait<Socket>(function tryNext(resolve, reject) {
       const host = ips[sockets.length];
       if (isOver || host === undefined) return;
-      clearTimeout(timer);
-      timer = startTimer(Math.min(NEXT_AFTER_MS, CONNECT_WITHIN_MS / ips.length), () => tryNext(resolve, reject));
+      timer?.clear();
+      timer = new Timer(Math.min(NEXT_AFTER_MS, CONNECT_WITHIN_MS / ips.length), () => tryNext(resolve, reject));
       const socket = connect({ host, port, noDelay: true }).unref();
       sockets.push(socket);
       socket.on("connect", () => resolve(socket));
@@ -53,7 +52,7 @@ export async function firstToAnswer(ips: string[], port: number, cancellation: C
     return first;
   } finally {
     isOver = true;
-    clearTimeout(timer);
+    timer?.clear();
     for (const socket of sockets) if (socket !== first) socket.destroy();
   }
 }

@@ -1,11 +1,9 @@
 // Keeps one address connected: when to connect again, and the calls that wait meanwhile.
 
 import type { Socket } from "node:net";
-import { nextTick } from "node:process";
-import { clearTimeout } from "node:timers";
 import { Cancellation } from "../cancellation.js";
 import { messageOf } from "../errors.js";
-import { startTimer, steadyNow, TimeLimit } from "../timers.js";
+import { soon, steadyNow, TimeLimit, Timer } from "../timers.js";
 import type { Announcement, LeaseEnded, Welcome } from "../wire/answer.js";
 import { BEST_EFFORT } from "../wire/refusal.js";
 import type { AccessToken } from "./access-token.js";
@@ -72,7 +70,7 @@ export class Link {
   /** A try to connect: first its pause and its dial, then the connection that waits for its welcome. */
   #opening: Cancellation | Connection | undefined;
   #notBefore = 0;
-  #retry: NodeJS.Timeout | undefined;
+  #retry: Timer | undefined;
   #isFlushPlanned = false;
 
   constructor(address: Address, context: LinkContext) {
@@ -143,7 +141,7 @@ export class Link {
   close(): void {
     this.why = `the client has closed its connection to ${this.address.text}`;
     this.#notBefore = Infinity;
-    clearTimeout(this.#retry);
+    this.#retry?.clear();
     if (this.#opening instanceof Cancellation) this.#opening.cancel(new Error(this.why));
     this.#opening = this.#broken = undefined;
     this.#dropCurrent();
@@ -151,11 +149,11 @@ export class Link {
     this.#planFlush();
   }
 
-  /** One read wakes many callers. A tick runs after all their promises, so their requests share one write. */
+  /** One read wakes many callers. Their promises run in turns, so requests of the same turn share one write. */
   #planFlush(): void {
     if (this.#isFlushPlanned || !this.#hasCalls) return;
     this.#isFlushPlanned = true;
-    nextTick(() => {
+    soon(() => {
       this.#isFlushPlanned = false;
       if (this.#hasCalls) this.#flush();
     });
@@ -184,7 +182,7 @@ export class Link {
 
   async #open(): Promise<void> {
     if (this.#opening) return;
-    clearTimeout(this.#retry);
+    this.#retry?.clear();
     const pauseMs = Math.max(this.#notBefore - steadyNow(), 0);
     this.#notBefore = steadyNow() + pauseMs + RETRY_AT_ONCE_EVERY_MS;
     const dialing = new Cancellation();
@@ -283,7 +281,7 @@ export class Link {
   }
 
   #planRetry(): void {
-    this.#retry = startTimer(RETRY_EVERY_MS, () => {
+    this.#retry = new Timer(RETRY_EVERY_MS, () => {
       if (this.#context.skipsRetry(this.address)) this.#planRetry();
       else void this.#open();
     });

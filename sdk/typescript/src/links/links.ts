@@ -2,7 +2,7 @@
 
 import type { Clock } from "../clock.js";
 import { unreachable } from "../errors.js";
-import { startTimer, steadyNow } from "../timers.js";
+import { steadyNow, Timer } from "../timers.js";
 import type { Announcement, LeaseEnded } from "../wire/answer.js";
 import type { AccessTokenSource } from "./access-token.js";
 import { ClusterView } from "./cluster-view.js";
@@ -59,7 +59,7 @@ export class Links {
   #givenCount: number;
   #turn = 0;
   #hurriesUntil = 0;
-  #hurryTimer: NodeJS.Timeout | undefined;
+  #hurryTimer: Timer | undefined;
   #onChange: (() => void) | undefined;
 
   constructor(settings: LinkSettings, shared: SharedByCells, leaseEnded: (ended: LeaseEnded) => void) {
@@ -166,11 +166,11 @@ export class Links {
   /** A waiter has lost its connection. For a while, every broken one is tried often, however many waiters ask. */
   hurry(): void {
     this.#hurriesUntil = steadyNow() + HURRY_FOR_MS;
-    this.#hurryTimer ??= startTimer(HURRY_EVERY_MS, () => this.#connectBroken());
+    this.#hurryTimer ??= new Timer(HURRY_EVERY_MS, () => this.#connectBroken());
   }
 
   close(): void {
-    clearTimeout(this.#hurryTimer);
+    this.#hurryTimer?.clear();
     this.#members.forget();
     for (const link of this.#links) link.close();
   }
@@ -186,7 +186,7 @@ export class Links {
   #connectBroken(): void {
     for (const link of [...this.#links, ...this.#members.links]) if (!link.isOfOtherCell) link.connectSoon();
     const goesOn = steadyNow() < this.#hurriesUntil;
-    this.#hurryTimer = goesOn ? startTimer(HURRY_EVERY_MS, () => this.#connectBroken()) : undefined;
+    this.#hurryTimer = goesOn ? new Timer(HURRY_EVERY_MS, () => this.#connectBroken()) : undefined;
   }
 
   #followTerm(next: Announcement): void {
