@@ -21,7 +21,7 @@
 use crate::client::Client;
 use crate::client::builder::ClientBuilder;
 use crate::client::election::{Election, Leader};
-use crate::error::{Certainty, Error, ErrorKind, Retry};
+use crate::error::{Certainty, Error};
 use crate::keeper::transfer::NextHolder;
 use crate::lease::state::Loss;
 use crate::lock::held::HeldLock;
@@ -72,10 +72,7 @@ fn start_runtime(builder: &mut Builder) -> Result<Runtime, Error> {
     let built = catch_unwind(AssertUnwindSafe(|| builder.build())).unwrap_or_else(|_| {
         Err(io::Error::other("the system refused; check the limits on threads and memory"))
     });
-    built.map_err(|error| {
-        let detail = format!("start the thread that renews locks: {error}");
-        Error::new(ErrorKind::Unreachable, Certainty::NotApplied, Retry::Anytime, detail)
-    })
+    built.map_err(Error::no_thread)
 }
 
 impl BlockingClient {
@@ -90,13 +87,12 @@ impl BlockingClient {
     /// Connects to a cluster with the options of `builder`.
     ///
     /// # Errors
-    /// As [`ClientBuilder::connect`]. Also [`Unreachable`](crate::ErrorKind::Unreachable) if the thread that renews
-    /// locks can't be started.
+    /// As [`ClientBuilder::connect`].
     pub fn connect_with(
         builder: ClientBuilder,
         addresses: impl IntoIterator<Item = impl Into<String>>,
     ) -> Result<Self, Error> {
-        Self::start(builder.connect(addresses))
+        Self::start(builder.on_callers_runtime().connect(addresses))
     }
 
     /// Connects to the cluster that the environment describes.
@@ -112,7 +108,7 @@ impl BlockingClient {
     /// # Errors
     /// As [`ClientBuilder::connect_from_env`] and [`Self::connect_with`].
     pub fn from_env_with(builder: ClientBuilder) -> Result<Self, Error> {
-        Self::start(builder.connect_from_env())
+        Self::start(builder.on_callers_runtime().connect_from_env())
     }
 
     fn start(connecting: impl Future<Output = Result<Client, Error>>) -> Result<Self, Error> {
@@ -285,6 +281,7 @@ impl Deref for BlockingLock {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::ErrorKind;
 
     #[test]
     fn a_thread_that_cannot_be_started_is_an_error() {

@@ -376,7 +376,8 @@ impl Calls {
     /// [`Refused`](crate::ErrorKind::Refused) with the server's code if it refuses or no server can send a backup,
     /// and [`Unreachable`](crate::ErrorKind::Unreachable) if no server can be reached.
     pub async fn backup(&self) -> Result<BackupStream, Error> {
-        BackupStream::begin(self.context(), HttpCall::get("/backup").in_cell(self.cell.clone())).await
+        let call = HttpCall::get("/backup").in_cell(self.cell.clone());
+        self.context().runtime.inside(BackupStream::begin(self.context(), call)).await
     }
 
     /// The members and the policy.

@@ -167,7 +167,8 @@ impl Client {
         self.context.closed.cancel();
         self.context.acquiring.close();
         // An acquire that isn't polled can't end, and must not delay this.
-        let _ = timeout(ENDS_WITHIN, self.context.acquiring.wait()).await;
+        let ending = async { timeout(ENDS_WITHIN, self.context.acquiring.wait()).await };
+        let _ = self.context.runtime.inside(ending).await;
         self.context.cells.settle().await;
     }
 
@@ -179,7 +180,7 @@ impl Client {
 /// Asks the cell that owns the resource.
 async fn ask_status(context: &ClientContext, resource: &str) -> Result<ListedBody, Error> {
     let request = Request::Status { resource: ResourceName::parse(resource).map_err(Error::invalid)? };
-    context.cells.ask_owner(&request).await?.expect(|decision| match decision {
+    context.runtime.inside(context.cells.ask_owner(&request)).await?.expect(|decision| match decision {
         Decision::Status(body) => Some(body.status),
         _ => None,
     })

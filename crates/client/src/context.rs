@@ -12,6 +12,7 @@ use crate::network::http::HttpServer;
 use crate::protocol::random::RequestIds;
 use crate::protocol::request::Request;
 use crate::retry::configured::RetrySettings;
+use crate::runtime::ClientRuntime;
 use kunci_types::{Owner, ResourceName};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -28,6 +29,8 @@ pub(crate) struct ClientContext {
     pub(crate) servers: Vec<HttpServer>,
     pub(crate) retry: RetrySettings,
     pub(crate) clock: LeaseClock,
+    /// Each call that uses timers or connections is polled inside it.
+    pub(crate) runtime: ClientRuntime,
     pub(crate) owner: Owner,
     pub(crate) answer_within: Option<Duration>,
     /// Cancelled when the client is closed.

@@ -75,7 +75,7 @@ pub enum ErrorKind {
     Unavailable(Code),
     /// A server refused for another reason; its codes are in `docs/errors.md`.
     Refused(Code),
-    /// The client is closed, or its runtime was shut down.
+    /// The client is closed, or its background task has ended.
     Closed,
     /// The system gives no random bits.
     NoRandomness,
@@ -244,6 +244,11 @@ impl Error {
     pub(crate) fn closed(certainty: Certainty) -> Self {
         let detail = "the client is closed: connect again";
         Self::new(ErrorKind::Closed, certainty, Retry::Never, detail)
+    }
+
+    pub(crate) fn no_thread(why: impl fmt::Display) -> Self {
+        let detail = format!("start the thread that renews locks: {why}");
+        Self::new(ErrorKind::Unreachable, Certainty::NotApplied, Retry::Anytime, detail)
     }
 
     pub(crate) fn timed_out() -> Self {

@@ -1,6 +1,6 @@
 //! Locks of a kunci cluster, for Rust programs on tokio.
 //!
-//! A [`Client`] keeps connections to a cluster and renews all its locks in the background. A [`HeldLock`] knows at any
+//! A [`Client`] keeps connections to a cluster and renews all its locks on a thread of the library. A [`HeldLock`] knows at any
 //! time whether it is still held, even when no server answers.
 //!
 //! ```
@@ -28,6 +28,7 @@
 
 // Each module imports only those above it in this list:
 //
+// runtime    the thread on which the tasks and timers of all clients run
 // lease      the clock, the deadlines and the state of a lease, and when to renew it
 // error      the errors, each with whether the request took effect
 // protocol   requests and responses as data
@@ -58,6 +59,7 @@ mod network;
 mod overview;
 mod protocol;
 mod retry;
+mod runtime;
 mod session;
 pub mod testing;
 #[doc(hidden)]

@@ -245,7 +245,7 @@ pub struct LockEvents {
 impl LockEvents {
     async fn begin(client: &Client, prefix: String, after: Option<String>) -> Result<Self, Error> {
         let mut watch = Calls::of(client).watch_from(Some(prefix), after);
-        watch.begin().await?;
+        client.context().runtime.inside(watch.begin()).await?;
         Ok(Self { watch: Some(watch) })
     }
 

@@ -15,6 +15,7 @@ use crate::lease::clock::MovableClock;
 use crate::lease::state::Ending;
 use crate::lease::timing::as_ms;
 use crate::lock::held::HeldLock;
+use crate::runtime::ClientRuntime;
 use kunci_api::wire::Code;
 use kunci_process::timeout;
 use kunci_types::Owner;
@@ -25,7 +26,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 
 /// One node on loopback, with a clock that can be moved and faults that can be injected. It ends when this is
-/// dropped, or when the test's process ends. It needs real time, so don't pause tokio's clock.
+/// dropped, or when the test's process ends. It runs on real time, even if tokio's clock is paused.
 ///
 /// Every command fails with a [`TestServerError`] when the server refuses it, or doesn't answer within a minute.
 ///
@@ -76,7 +77,9 @@ impl TestServerBuilder {
     /// # Errors
     /// [`TestServerError`] if the program isn't found, exits, or doesn't serve within a minute.
     pub async fn start(self) -> Result<TestServer, TestServerError> {
-        let process = ServerProcess::start(self).await?;
+        let runtime =
+            ClientRuntime::own().map_err(|error| TestServerError(Error::no_thread(error).to_string()))?;
+        let process = runtime.inside(ServerProcess::start(self, runtime.clone())).await?;
         Ok(TestServer { process, clock: MovableClock::default(), clients: Mutex::default() })
     }
 }
@@ -191,7 +194,8 @@ impl TestServer {
         }
         self.end_lease(json!({ "resource": resource, "fencingToken": lock.grant_token().get() }), how)
             .await?;
-        timeout(WITHIN, lock.lost()).await.map(drop).map_err(|_| {
+        let lost = async { timeout(WITHIN, lock.lost()).await };
+        self.process.runtime.inside(lost).await.map(drop).map_err(|_| {
             TestServerError(format!("the holder of {resource} doesn't hear of its loss: restore the links"))
         })
     }

@@ -7,6 +7,7 @@ include!("doc/node.inc");
 
 mod cells;
 mod guardian;
+mod own_thread;
 mod unfinished_work;
 
 use futures::future::try_join_all;

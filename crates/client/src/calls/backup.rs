@@ -4,6 +4,7 @@ use crate::context::ClientContext;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::network::http::{StreamedBody, first_alive};
 use crate::protocol::http_call::HttpCall;
+use crate::runtime::ClientRuntime;
 use bytes::Bytes;
 use kunci_process::sleep;
 use std::time::Duration;
@@ -13,7 +14,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 /// A backup on its way from a server.
 #[derive(Debug)]
-pub struct BackupStream(StreamedBody);
+pub struct BackupStream(StreamedBody, ClientRuntime);
 
 impl BackupStream {
     /// Asks each server in turn, and repeats this until the client's retry timeout.
@@ -24,7 +25,7 @@ impl BackupStream {
             let (mut refused, mut unreached) = (None, String::new());
             for server in others.iter().chain(silent) {
                 match server.stream(&call, None).await {
-                    Ok(Ok(body)) => return Ok(Self(body)),
+                    Ok(Ok(body)) => return Ok(Self(body, context.runtime.clone())),
                     Ok(Err(problem)) if problem.code.status() == 503 => refused = Some(problem),
                     Ok(Err(problem)) => return Err(Error::refused(*problem)),
                     Err(error) => unreached = error.to_string(),
@@ -45,7 +46,10 @@ impl BackupStream {
     /// [`Unreachable`](crate::ErrorKind::Unreachable) if the download breaks off. The bytes so far aren't a
     /// complete backup.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Error> {
-        self.0.next().await.map_err(|why| unreachable(format!("the backup isn't whole: {why}")))
+        self.1
+            .inside(self.0.next())
+            .await
+            .map_err(|why| unreachable(format!("the backup isn't whole: {why}")))
     }
 }
 

@@ -130,6 +130,10 @@ impl Watch {
     /// [`Refused`](crate::ErrorKind::Refused) with [`Code::Compacted`] if the events after the last one aren't kept
     /// any more, or with the server's code if it refuses the watch.
     pub async fn next(&mut self) -> Result<Watched, Error> {
+        self.context.runtime.clone().inside(self.read_next()).await
+    }
+
+    async fn read_next(&mut self) -> Result<Watched, Error> {
         loop {
             while let Some(event) = self.arrived.pop_front() {
                 if let Some(event) = self.take(event)? {

@@ -20,9 +20,10 @@ use crate::protocol::random::RequestIds;
 use crate::protocol::request::Request;
 use crate::retry::configured::RetrySettings;
 use crate::retry::report::FailureReport;
+use crate::runtime::ClientRuntime;
 use crate::session::pool::{SessionMode, Sessions};
 use kunci_api::wire::native::Secret;
-use kunci_process::{BootClock, Network};
+use kunci_process::{BootClock, Network, Process};
 use kunci_types::Owner;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -59,6 +60,7 @@ pub struct ClientBuilder {
     answer_within: Option<Duration>,
     clock: LeaseClock,
     network: Network,
+    has_own_runtime: bool,
     tls: TlsFiles,
     secret: SecretSource,
     takes_best_effort: Option<bool>,
@@ -86,6 +88,8 @@ impl Default for ClientBuilder {
             answer_within: None,
             clock: LeaseClock::Boot(BootClock::current()),
             network: Network::current(),
+            // A simulation runs all its processes on one thread.
+            has_own_runtime: Process::current().is_none(),
             tls: TlsFiles::default(),
             secret: SecretSource::default(),
             takes_best_effort: None,
@@ -202,8 +206,16 @@ impl ClientBuilder {
         self
     }
 
-    /// Connects to the cluster. Call it inside a tokio runtime with I/O and time enabled; that runtime renews the
-    /// locks.
+    /// Starts no thread, and renews the locks on the runtime in which the client is built. That is for programs that never block
+    /// this runtime, and have to control their threads.
+    #[doc(hidden)]
+    pub fn on_callers_runtime(mut self) -> Self {
+        self.has_own_runtime = false;
+        self
+    }
+
+    /// Connects to the cluster. The locks are renewed on a thread of the library, which all clients of the process share. So
+    /// they are kept while the program blocks its runtime, or pauses its clock.
     ///
     /// # Errors
     /// The errors of [`ClientBuilder::build`], and [`Unreachable`](crate::ErrorKind::Unreachable) if no address
@@ -227,7 +239,8 @@ impl ClientBuilder {
     ///
     /// # Errors
     /// [`Invalid`](crate::ErrorKind::Invalid) if an address or the owner is invalid, the access token or a TLS file
-    /// can't be read or used, or the TLS options contradict the addresses.
+    /// can't be read or used, or the TLS options contradict the addresses. [`Unreachable`](crate::ErrorKind::Unreachable) if
+    /// the thread that renews locks can't be started.
     pub fn build(self, addresses: impl IntoIterator<Item = impl Into<String>>) -> Result<Client, Error> {
         let addresses = addresses.into_iter().map(Into::into);
         let endpoints = Endpoints::new(addresses).map_err(Error::invalid)?;
@@ -248,6 +261,11 @@ impl ClientBuilder {
                 (self.takes_best_effort == Some(true), self.discovers);
             Ok::<_, Error>(connector)
         };
+        let runtime = match self.has_own_runtime {
+            true => ClientRuntime::own().map_err(Error::no_thread)?,
+            false => ClientRuntime::Callers,
+        };
+        let _inside = runtime.enter();
         let over_http = connector(b"http/1.1")?;
         let server = |url: &String| HttpServer::new(url, over_http.clone());
         let servers: Vec<HttpServer> = endpoints.urls(is_tls).iter().map(server).collect();
@@ -268,8 +286,8 @@ impl ClientBuilder {
                     failures: FailureReport::default(),
                 },
                 clock: self.clock,
+                runtime: runtime.clone(),
                 owner,
-
                 answer_within: self.answer_within,
                 closed: CancellationToken::new(),
                 acquiring: TaskTracker::new(),

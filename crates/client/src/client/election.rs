@@ -73,7 +73,7 @@ impl Election {
         if let Some(metadata) = &self.metadata {
             request = request.metadata(metadata);
         }
-        let warnings = LogThrottle::default();
+        let (context, warnings) = (self.client.context(), LogThrottle::default());
         loop {
             let error = match request.clone().acquire().await {
                 Ok(lock) => return Ok(lock),
@@ -88,7 +88,7 @@ impl Election {
                 tracing::warn!(resource = self.resource, %error, times, "a campaign goes on after an error");
             }
             // When the client is closed meanwhile, the next acquire says so.
-            self.client.context().closed.run_until_cancelled(sleep(pause)).await;
+            context.runtime.inside(context.closed.run_until_cancelled(async { sleep(pause).await })).await;
         }
     }
 

@@ -9,6 +9,7 @@ use crate::protocol::response::Decision;
 use crate::retry::configured::{Repeats, RepeatsEnd};
 use futures::future::BoxFuture;
 use kunci_process::Moment;
+use std::pin::pin;
 use std::sync::Arc;
 
 /// A decision, when its request was sent, and the cell that was asked.
@@ -29,7 +30,7 @@ impl ClientContext {
                 decided => return decided.map(|(decision, sent_at, _)| (decision, sent_at)),
             }
         }
-        Box::pin(self.send_to_stand_ins(request)).await
+        self.runtime.inside(Box::pin(self.send_to_stand_ins(request))).await
     }
 
     /// As [`Self::send`], and also returns the cell that was asked last.
@@ -39,7 +40,7 @@ impl ClientContext {
     ) -> BoxFuture<'a, Result<DecisionOfCell, Error>> {
         Box::pin(async move {
             let mut repeats = Repeats::new(&self.retry, CellRoute::to(&self.cells, request.resource()));
-            let decided = self.follow_route(&mut repeats, request).await;
+            let decided = self.runtime.inside(pin!(self.follow_route(&mut repeats, request))).await;
             let (decision, sent_at) =
                 if request.is_read() { decided.map_err(Error::not_applied) } else { decided }?;
             // An unanswered attempt could still reach a server, and get a grant that nobody waits for.

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 /// Callbacks for metrics and traces, which [`ClientBuilder::hooks`](crate::ClientBuilder::hooks) installs.
 ///
-/// They must be quick, because the task that renews locks calls some of them. A panic in one is logged, and harms no lock. Of
+/// They must be quick, because the thread that renews all locks of the process calls some of them. A panic in one is logged, and harms no lock. Of
 /// several resources they get the first by name.
 ///
 /// ```no_run

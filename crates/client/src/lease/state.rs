@@ -96,7 +96,7 @@ pub enum Loss {
     /// The server said that the lease has ended.
     #[error("the lock is lost: {0}")]
     Ended(Ending),
-    /// It isn't renewed any more, because the runtime of its client was shut down, or the task that renews has panicked.
+    /// It isn't renewed any more, because the task that renews has ended, as in a panic.
     #[error("the lock is lost: the runtime that renewed it is gone")]
     ClientGone,
     /// A fence has refused its token. Only [`Loss::from_sqlstate`] gives this; the lock's state doesn't change.

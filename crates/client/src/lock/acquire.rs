@@ -170,7 +170,7 @@ pub(crate) async fn until_closed<T, F: Future<Output = Result<T, Error>>>(
     let _under_way = context.acquiring.token();
     // A dropped acquire is cancelled, as if the caller had dropped it. It is dropped while it still counts as under way.
     let acquiring = pin!(acquire());
-    let acquired = context.closed.run_until_cancelled(acquiring).await;
+    let acquired = context.runtime.inside(context.closed.run_until_cancelled(acquiring)).await;
     acquired.unwrap_or_else(|| Err(Error::closed(Certainty::Unknown)))
 }
 

@@ -46,9 +46,9 @@ use tokio_util::sync::CancellationToken;
 /// # Ok(()) }) }
 /// ```
 ///
-/// A dropped lock is released in the background, also outside a runtime and during a panic. If the runtime has already
-/// shut down, nothing can be sent, and the lease expires. After `std::mem::forget` the lock is renewed for as long as
-/// its client's runtime lives, but not beyond the policy's total hold limit.
+/// A dropped lock is released in the background, also outside a runtime and during a panic. If the process exits
+/// first, the lease expires. After `std::mem::forget` the lock is renewed for as long as the process lives,
+/// but not beyond the policy's total hold limit.
 ///
 /// # Work in another task or thread
 /// A timeout, a `select!` or a panic drops a future together with its lock, but doesn't stop what the future has started
@@ -225,7 +225,7 @@ impl HeldLock {
     }
 
     /// Waits until the lock is lost, and returns the reason. It needs no answer from a server, because the lock's own
-    /// deadline is enough. It also returns when the client's runtime is shut down. While that runtime is blocked it comes
+    /// deadline is enough. While a hook or the log blocks the library's thread, it comes
     /// late, unlike [`HeldLock::check`], which reads the clock itself.
     ///
     /// ```no_run

@@ -119,7 +119,7 @@ pub(crate) async fn check_at_least(
         close: Some(CloseFor::from_ms(as_ms(at_least))),
         session: None,
     };
-    match context.cells.ask_owner(&request).await.map_err(Error::not_applied)? {
+    match context.runtime.inside(context.cells.ask_owner(&request)).await.map_err(Error::not_applied)? {
         Decision::Refused(problem) if problem.code == Code::NotHolder => Ok(()),
         Decision::Refused(problem) if problem.code == Code::OutOfPolicy => {
             Err(beyond_policy(at_least, *problem))

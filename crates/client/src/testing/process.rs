@@ -7,6 +7,7 @@ use crate::network::connector::NodeConnector;
 use crate::network::http::HttpServer;
 use crate::protocol::http_call::HttpCall;
 use crate::protocol::response::json;
+use crate::runtime::ClientRuntime;
 use kunci_api::wire::native::Secret;
 use kunci_process::timeout;
 use serde::Deserialize;
@@ -30,6 +31,7 @@ pub(super) struct ServerProcess {
     control: HttpServer,
     /// It holds the server's standard input, so the server ends with this process, however that ends.
     child: Child,
+    pub(super) runtime: ClientRuntime,
 }
 
 #[derive(Deserialize)]
@@ -46,7 +48,10 @@ struct RefusedCommand {
 }
 
 impl ServerProcess {
-    pub(super) async fn start(options: TestServerBuilder) -> Result<Self, TestServerError> {
+    pub(super) async fn start(
+        options: TestServerBuilder,
+        runtime: ClientRuntime,
+    ) -> Result<Self, TestServerError> {
         let named = || std::env::var_os("KUNCI_BIN").filter(|path| !path.is_empty()).map(PathBuf::from);
         let binary = options.binary.or_else(named).unwrap_or_else(|| "kunci".into());
         let failed = |why: String| {
@@ -61,7 +66,7 @@ impl ServerProcess {
         let FirstLine { endpoint, control, access_token } = first_line(&mut child).await.map_err(failed)?;
         let connector = NodeConnector::new(kunci_process::Network::current(), None, AccessSecret::default());
         let control = HttpServer::new(&control, connector);
-        Ok(Self { endpoint, access_token: access_token.map(Secret::new), control, child })
+        Ok(Self { endpoint, access_token: access_token.map(Secret::new), control, child, runtime })
     }
 
     pub(super) async fn post(&self, name: &str, body: Value) -> Result<(), TestServerError> {
@@ -73,7 +78,8 @@ impl ServerProcess {
     }
 
     async fn call<T: DeserializeOwned>(&self, name: &str, call: HttpCall) -> Result<T, TestServerError> {
-        let answer = match self.control.call_once(&call.outlasting_silence().within(WITHIN)).await {
+        let call = call.outlasting_silence().within(WITHIN);
+        let answer = match self.runtime.inside(self.control.call_once(&call)).await {
             Ok((status, body)) if status.is_success() => json(&body),
             Ok((_, body)) => json(&body).and_then(|RefusedCommand { detail }| Err(detail)),
             Err(error) => Err(error.to_string()),
@@ -84,7 +90,7 @@ impl ServerProcess {
     /// Closes the server's standard input, and waits for its end.
     pub(super) async fn end(mut self) {
         // A server that doesn't end is killed when it is dropped.
-        let _ = timeout(WITHIN, self.child.wait()).await;
+        let _ = self.runtime.inside(async { timeout(WITHIN, self.child.wait()).await }).await;
     }
 }
 

@@ -26,7 +26,8 @@ fn a_runtime_that_ends_right_after_the_grant_tells_the_holder_and_releases_nothi
         let observer = BlockingClient::connect([&address])?;
         for (name, has_sessions) in [("single", false), ("joined", true)] {
             let runtime = own_runtime();
-            let client = runtime.block_on(builder().sessions(has_sessions).connect([&address]))?;
+            let client = runtime
+                .block_on(builder().on_callers_runtime().sessions(has_sessions).connect([&address]))?;
             let lock = runtime.block_on(take(&client, name));
             let (token, mut states) = (lock.lost_token(), lock.states());
 
@@ -72,7 +73,7 @@ fn a_keeper_that_panics_between_two_losses_tells_both_holders() {
             let _log = tracing::subscriber::set_default(BrokenLog::default());
             own_runtime().block_on(async {
                 let clock = MovableClock::default();
-                let options = builder().sessions(has_sessions).clock(clock.clone());
+                let options = builder().on_callers_runtime().sessions(has_sessions).clock(clock.clone());
                 let client = options.connect([&address]).await.unwrap();
                 let locks = [take(&client, names[0]).await, take(&client, names[1]).await];
                 keep_once(&clock, &locks[1]).await;

@@ -84,7 +84,8 @@ impl SecurityArgs {
 
     /// Begins a client that uses these files.
     pub(crate) fn builder(&self) -> Result<ClientBuilder, Failure> {
-        let mut builder = Client::builder();
+        // A further thread would take signals that are meant for the wrappers.
+        let mut builder = Client::builder().on_callers_runtime();
         if let Some(ca) = &self.ca {
             builder = builder.ca(ca);
         }
