@@ -3,7 +3,7 @@
 //! An unknown outcome is never reported as a failure.
 
 use crate::lease::state::{Ending, Loss, ending};
-use kunci_api::wire::{Applied, BEST_EFFORT_FIX, Code, Problem};
+use kunci_api::wire::{Applied, BEST_EFFORT_FIX, Code, Problem, TOKEN_NOT_IN_FORCE};
 use kunci_types::{FencingToken, Quoted, RequestId};
 use std::fmt;
 use std::time::Duration;
@@ -359,13 +359,18 @@ impl fmt::Debug for Error {
 
 impl std::error::Error for Error {}
 
+/// Whether the client has sent no access token, and runs under a wrapper that has one.
+fn is_token_withheld(problem: &Problem) -> bool {
+    !problem.detail.contains(TOKEN_NOT_IN_FORCE) && std::env::var_os("KUNCI_ACCESS_WITHHELD").is_some()
+}
+
 pub(crate) fn problem_text(problem: &Problem) -> String {
     match problem.code {
         Code::TlsRequired => {
             "the node speaks TLS; name its cluster's authority with --ca (KUNCI_CA_FILE)".to_owned()
         }
         Code::BestEffort => format!("{}; {BEST_EFFORT_FIX} ClientBuilder::best_effort(true)", problem.detail),
-        Code::Unauthenticated if std::env::var_os("KUNCI_ACCESS_WITHHELD").is_some() => format!(
+        Code::Unauthenticated if is_token_withheld(problem) => format!(
             "{}; the `kunci exec` or `kunci elect` around this program keeps its access token to itself: give it \
              --pass-access-token",
             problem.detail

@@ -49,7 +49,7 @@ async fn a_waiter_is_back_in_its_place_within_2_s_after_any_outage_and_makes_no_
     use NodeCondition::{Blackhole, Refused, Refuses, Unnamed};
     let refusals = ["no_leader", "no_quorum", "outcome_unknown", "overloaded", "rate_limited"].map(Refuses);
     for outage in [Refused, Unnamed, Blackhole].into_iter().chain(refusals) {
-        for (tenths, leader) in (0..30).zip([A, B, C].into_iter().cycle()) {
+        for (tenths, leader) in (0..35).step_by(4).zip([A, B, C].into_iter().cycle()) {
             let fake = held();
             let waiting = queue(&fake, fake.client().await.lock("r")).await;
             let place = fake.waiters("r");

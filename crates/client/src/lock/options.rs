@@ -5,7 +5,6 @@ use crate::error::Error;
 use crate::lease::timing::Timing;
 use crate::lock::acquire::{self, LockSpec, Wait};
 use crate::lock::held::HeldLock;
-use crate::protocol::request::NO_LIMIT_MS;
 use kunci_types::{
     InvalidPermits, InvalidText, LockMode, LockSet, Metadata, Owner, Permits, RequestId, ResourceName,
 };
@@ -69,7 +68,7 @@ impl Options {
                     "a wait of {wait:?}: use try_acquire to not wait at all"
                 )));
             }
-            Some(wait) if wait >= Duration::from_millis(NO_LIMIT_MS) => Wait::NoLimit,
+            Some(wait) if wait >= Duration::from_millis(kunci_types::Wait::NO_LIMIT_MS) => Wait::NoLimit,
             Some(wait) => Wait::UpTo(wait),
         };
         Ok(LockSpec {

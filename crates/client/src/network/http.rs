@@ -17,7 +17,7 @@ use crate::network::call_error::CallError;
 use crate::network::connector::NodeConnector;
 use crate::network::tls::is_tls_refusal;
 use crate::protocol::http_call::{ANSWER_WITHIN, HttpCall, encode};
-use crate::protocol::request::{NO_LIMIT_MS, Request};
+use crate::protocol::request::Request;
 use crate::protocol::response::Decision;
 use bytes::Bytes;
 use dialer::{Dialer, OwnTasks};
@@ -31,7 +31,7 @@ use hyper_util::rt::TokioTimer;
 use kunci_api::wire::native::{Secret, WaitFor};
 use kunci_api::wire::{Applied, CELL_HEADER, Code, Problem};
 use kunci_process::{sleep, timeout, timeout_after_lookup};
-use kunci_types::ReplicationMode;
+use kunci_types::{ReplicationMode, Wait};
 use std::error::Error as StdError;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -113,7 +113,7 @@ impl HttpServer {
     /// Repeats a waiting call at once whenever the server answers that it is still queued, as it does after 20 s.
     async fn ask_until_decided(&self, request: &Request) -> Result<ClusterDecision, CallError> {
         let needs_quorum = !self.connector.takes_best_effort && request.needs_quorum();
-        let (mut longest_wait_ms, mut is_queued) = (NO_LIMIT_MS, false);
+        let (mut longest_wait_ms, mut is_queued) = (Wait::NO_LIMIT_MS, false);
         loop {
             let call = HttpCall { needs_quorum, ..request.call(longest_wait_ms) };
             let response = self.send(&call, None).await.map_err(|error| match error {

@@ -11,8 +11,6 @@ use kunci_api::wire::{
 use kunci_types::{CloseFor, LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Ttl, Wait};
 use std::time::Duration;
 
-/// A wait of this many ms has no limit.
-pub(crate) const NO_LIMIT_MS: u64 = 1 << 52;
 /// A server holds a waiting call open for 20 s.
 const HELD_OPEN: Duration = Duration::from_secs(20);
 /// How long the answer to an acquire may take after its wait in the queue is over.
