@@ -3,6 +3,7 @@ package kunci.client;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import java.io.BufferedReader;
+import java.io.File;
 import java.io.FileReader;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -22,8 +23,13 @@ final class HostsFile {
 
   /** Returns no address if the file can't be read. */
   static List<InetAddress> find(String name) {
+    // On Windows, any user could make a file with this path.
+    String ofSystem = File.separatorChar == '/' ? "/etc/hosts" : null;
+    String file = System.getProperty("jdk.net.hosts.file", ofSystem);
+    if (file == null) {
+      return List.of();
+    }
     List<InetAddress> found = new ArrayList<>();
-    String file = System.getProperty("jdk.net.hosts.file", "/etc/hosts");
     try (var lines = new BufferedReader(new FileReader(file, ISO_8859_1))) {
       for (String line = lines.readLine(); line != null; line = lines.readLine()) {
         String[] words = line.split("#", 2)[0].strip().split("\\s+");
