@@ -36,6 +36,8 @@ export interface Listed {
   fencingToken?: number;
   remainingMs?: number;
   heldMs?: number;
+  /** How long the lease can last at most, however it is renewed. */
+  holdRemainingMs?: number;
   heldSince?: string;
   ttlMs?: number;
   metadata?: string;
@@ -213,7 +215,7 @@ export interface CellsBody {
 export interface PolicyBody {
   policy: {
     ttlMsMax: number;
-    waitMsMax: number;
+    totalHoldMsMax: number;
     lockDelayMsMax: number;
     closeMsMax: number;
     holdersPerResourceMax: number;

@@ -18,7 +18,7 @@ export function ClusterPolicy() {
         <Fact name="holders">{count(policy.holdersPerResourceMax)}</Fact>
         <Fact name="waiters">{count(policy.waitersPerResourceMax)}</Fact>
         <Fact name="TTL">{duration(policy.ttlMsMax)}</Fact>
-        <Fact name="wait time">{duration(policy.waitMsMax)}</Fact>
+        <Fact name="time held">{duration(policy.totalHoldMsMax)}</Fact>
         <Fact name="lock-delay">{duration(policy.lockDelayMsMax)}</Fact>
         <Fact name="time closed after a release">{duration(policy.closeMsMax)}</Fact>
       </dl>

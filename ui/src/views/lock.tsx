@@ -121,7 +121,7 @@ function OnlyHolder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
           {body.fencingToken}
         </span>
       </Fact>
-      {body.remainingMs === WITHOUT_END_MS ? (
+      {body.ttlMs === WITHOUT_END_MS ? (
         <Fact name="remaining">no end</Fact>
       ) : (
         <>
@@ -135,6 +135,11 @@ function OnlyHolder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
       <Fact name="held for">
         <Elapsed ms={body.heldMs ?? 0} sentAt={sentAt} /> <span class="dim">since {body.heldSince}</span>
       </Fact>
+      {body.holdRemainingMs !== undefined && (
+        <Fact name="hold limit">
+          in <Remaining ms={body.holdRemainingMs} sentAt={sentAt} />
+        </Fact>
+      )}
       {body.metadata !== undefined && !body.key && (
         <Fact name="metadata">
           <Foreign text={body.metadata} />
@@ -163,7 +168,7 @@ function Waiters({ polled }: { polled: Polled<QueueBody> }) {
           <Foreign text={waiter.owner} />,
           waiter.resourceCount === undefined ? modeWords(waiter) : `${waiter.resourceCount} locks at once`,
           <Elapsed ms={waiter.waitedMs} sentAt={answer.sentAt} />,
-          <Remaining ms={waiter.waitRemainingMs} sentAt={answer.sentAt} />,
+          waiter.waitRemainingMs === WITHOUT_END_MS ? "never" : <Remaining ms={waiter.waitRemainingMs} sentAt={answer.sentAt} />,
           waiter.attached ? "connected" : <span class="warn" title="Skipped until it reconnects">disconnected</span>,
         ];
       }}
