@@ -32,7 +32,9 @@ const NEWER_JDK: Tool =
     Tool { program: "java", package: "openjdk", version: "21.0.10", fallback_crate: None };
 
 /// What the libraries' tests with frameworks and databases start. pip builds mysqlclient from its source.
-const INTEGRATION_PROGRAMS: [&str; 7] = [
+const INTEGRATION_PROGRAMS: [&str; 9] = [
+    "ip",
+    "unshare",
     "/usr/lib/postgresql/*/bin/postgres",
     "/usr/sbin/mariadbd",
     "mariadb",
