@@ -43,7 +43,11 @@ pub(crate) fn with_fix(code: Code, fact: &str) -> String {
         _ if code == Code::BestEffort => {
             format!("{fact}; {BEST_EFFORT_FIX} --best-effort or {BEST_EFFORT_VARIABLE}=1")
         }
-        _ if code == Code::Unauthenticated && fact.contains(TOKEN_NOT_IN_FORCE) => fact.to_owned(),
+        _ if code == Code::Unauthenticated
+            && (fact.contains(TOKEN_NOT_IN_FORCE) || fact.contains("--pass-access-token")) =>
+        {
+            fact.to_owned()
+        }
         _ if code == Code::Unauthenticated && std::env::var_os(TOKEN_WITHHELD).is_some() => format!(
             "{fact}; the `exec` or `elect` around this command keeps its access token to itself: give it \
              --pass-access-token"

@@ -41,7 +41,8 @@ fn an_inner_kunci_names_the_flag_that_would_have_given_it_the_access_token() {
         let mut command = cluster.command(&format!("exec outer {options} --"));
         command.args([kunci_harness::program(), "status", "inner"]).env("KUNCI_ACCESS_TOKEN", token.trim());
         let ran = run(&mut command);
-        let names_flag = ran.stderr.contains("keeps its access token to itself: give it --pass-access-token");
+        let advised = ran.stderr.matches("keeps its access token to itself: give it --pass-access-token");
+        let names_flag = advised.count() == 1;
         assert_eq!((ran.code, names_flag), (Some(code), code == 1), "{ran:?}");
     }
 }

@@ -12,8 +12,10 @@ daemon (setsid) that a successful command leaves runs on without the lock. A dae
 command leaves gets one --grace, and then TERM. If exec had to end a process, the run has failed.
 
 The command gets KUNCI_FENCING_TOKEN. Send it with each write, because nothing else makes a paused
-job harmless (docs/fencing.md). docs/command-line.md has the other variables, the rules for signals
-and terminals, and what can't be promised. On macOS exec promises less: see docs/macos.md.
+job harmless (docs/fencing.md). It also gets KUNCI_GRANT_TOKEN, KUNCI_LEASE_ID, KUNCI_OWNER,
+KUNCI_RESOURCE, KUNCI_HELD, the cluster's variables, and KUNCI_ACCESS_WITHHELD if you don't pass
+your access token. docs/command-line.md explains these variables, the rules for signals and
+terminals, and what can't be promised. On macOS exec promises less: see docs/macos.md.
 
 Exit codes: the command's own, or 128 + the signal that ended it. exec itself exits with:
     2  usage: an argument can't be used as given; the command was not started
