@@ -52,7 +52,7 @@ pub async fn run(
     let started_at = boot_now();
     guardian.tree.start();
     let end = guardian.watch_program().await;
-    guardian.watch_leftovers(until_lock_is_lost(calls, started_at, end, alarm)).await;
+    guardian.watch_leftovers(until_lock_is_lost(calls, guard, started_at, end, alarm)).await;
 
     let Guardian { tree, leftovers, .. } = guardian;
     if tree.killed().is_some() {
@@ -93,11 +93,12 @@ pub async fn confirm_end(guard: &SessionSecret) -> Result<WorkEnded, String> {
 /// Returns when the work that the program left has to get TERM, with the reason and the moment for KILL.
 async fn until_lock_is_lost(
     calls: &Calls,
+    guard: &SessionSecret,
     started_at: Moment,
     end: CommandEnd,
     mut alarm: Alarm,
 ) -> (&'static str, Moment) {
-    match expiry::until_near(calls, started_at, &mut alarm).await {
+    match expiry::until_near(calls, guard, started_at, &mut alarm).await {
         Some(kill_at) => ("nobody renews the program's locks, and they are about to expire", kill_at),
         // Without the cluster's word, a program that has succeeded is trusted to have released its locks.
         None if end == CommandEnd::Code(0) => std::future::pending().await,

@@ -74,6 +74,18 @@ fn a_child_that_renews_its_own_lock_outlives_the_program() {
 }
 
 #[test]
+fn the_expiry_of_another_guardians_lock_ends_nothing() {
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
+    // The inner guardian's program runs on, and doesn't renew.
+    let other = "$K guard -- sh -c '$K acquire r --ttl 5s >/dev/null; echo $$ >> $PIDS; sleep 6; echo whole'";
+    let script = format!("{other} & until [ -s $PIDS ]; do sleep 0.01; done");
+
+    let ran = run(&mut guard(&server, directory.path(), "", &script));
+
+    assert_eq!((ran.code, ran.stdout.as_str()), (Some(0), "whole\n"), "{ran:?}");
+}
+
+#[test]
 fn without_an_answer_of_the_cluster_the_child_of_a_failed_program_is_ended() {
     let directory = kunci_harness::tempdir();
     let mut command = kunci("guard --endpoints 127.0.0.1:1 --retry-timeout 0s -- sh -c");

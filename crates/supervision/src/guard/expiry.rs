@@ -1,13 +1,14 @@
 //! Finds out when a lock expires that a guarded program still held at its exit.
 //!
-//! The guardian can't renew a session, and doesn't know the ids of the program's sessions. So it watches each guarded session that began
-//! while the program ran, until that session has no lock, or some living process is seen to keep it.
+//! The guardian can't renew a session. It watches each session of its guard until that has no lock, or some living process is seen to
+//! keep it. Nodes of 0.4.0 and earlier don't name a session's guard, so there it watches all guarded sessions that began during the run.
 
 use crate::grace::{GraceSettings, kill_at};
-use kunci_api::wire::{ListedSessionBody, parse_session_id};
+use kunci_api::wire::{ListedSessionBody, guard_id, parse_session_id, secret_hash};
 use kunci_client::unstable::safety_margin;
 use kunci_client::unstable::wire::Calls;
 use kunci_process::{Alarm, Moment, boot_now};
+use kunci_types::SessionSecret;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -50,15 +51,21 @@ impl WatchedSession {
 
 /// Returns when the work has to get TERM, with the moment for KILL. Never returns if no lock is left to expire. Returns `None` after
 /// a second if the cluster doesn't answer, or the caller may not list sessions.
-pub(super) async fn until_near(calls: &Calls, started_at: Moment, alarm: &mut Alarm) -> Option<Moment> {
+pub(super) async fn until_near(
+    calls: &Calls,
+    guard: &SessionSecret,
+    started_at: Moment,
+    alarm: &mut Alarm,
+) -> Option<Moment> {
     let mut asked_at = boot_now();
     let Ok(Some(sessions)) = timeout(ANSWER_WITHIN, guarded_holders(calls)).await else {
         alarm.ring_at(asked_at.plus(ANSWER_WITHIN)).await;
         return None;
     };
-    let ran_for = boot_now().since(started_at);
-    let is_of_this_run = |session: &&ListedSessionBody| {
-        Duration::from_millis(session.age_ms) <= ran_for.saturating_add(safety_margin(ran_for))
+    let (own, ran_for) = (guard_id(&secret_hash(guard)), boot_now().since(started_at));
+    let is_of_this_run = |session: &&ListedSessionBody| match &session.guard_id {
+        Some(id) => *id == own,
+        None => Duration::from_millis(session.age_ms) <= ran_for.saturating_add(safety_margin(ran_for)),
     };
     let mut watched: Vec<_> = sessions
         .iter()
