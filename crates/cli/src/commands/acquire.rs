@@ -35,7 +35,7 @@ pub(crate) struct AcquireArgs {
 /// Acquires the lock. When interrupted, it leaves neither a lease nor a waiter behind.
 pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Failure> {
     let locks = args.lock.locks()?;
-    let client = args.ask.target()?.for_locks(args.lock.best_effort).client(args.lock.retry_timeout)?;
+    let client = args.lock.client(&args.ask.target()?.for_locks(args.lock.best_effort))?;
     let mut lock = args.lock.request(&client)?;
     if let Some(request_id) = &args.request_id {
         names::read("requestId", RequestId::parse(request_id))?;
@@ -53,7 +53,7 @@ pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Fai
     let granted = tokio::select! {
         biased;
         signal = signals.next_ending() => Err(signal),
-        granted = queueing.during(args.lock.retry_timeout, granting) => Ok(granted),
+        granted = queueing.during(args.lock.retry_timeout(), granting) => Ok(granted),
     };
     let title =
         format!("{} {} yours", names::list(locks.resources()), if locks.is_several() { "are" } else { "is" });

@@ -1,6 +1,6 @@
 //! The options of the commands that ask for a lock.
 
-use crate::cluster::target::BestEffortArgs;
+use crate::cluster::target::{BestEffortArgs, Target};
 use crate::exit::Failure;
 use crate::text::duration::{parse, parse_wait};
 use crate::text::names;
@@ -9,6 +9,8 @@ use clap::builder::NonEmptyStringValueParser;
 use kunci_client::{Client, LockRequest};
 use kunci_types::{LockMode, LockSet, Metadata, Owner, Permits};
 use std::time::Duration;
+
+const RETRY_TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 
 /// Waiting for a lock. Without either option: as long as it takes.
 #[derive(Debug, Args)]
@@ -108,15 +110,27 @@ pub(crate) struct LockArgs {
     lease: LeaseArgs,
     #[command(flatten)]
     pub(crate) best_effort: BestEffortArgs,
-    /// How long to retry while no node or no quorum is reachable; a retried request is applied only once.
-    #[arg(
-        long = "retry-timeout", default_value = "10s",
-        value_parser = parse, value_name = "DURATION"
-    )]
-    pub(crate) retry_timeout: Duration,
+    /// How long to retry while no node or no quorum is reachable; a retried request is applied only once. Default: 10s, but a
+    /// request that is in the queue stays until its wait is over.
+    #[arg(long, value_parser = parse, value_name = "DURATION")]
+    retry_timeout: Option<Duration>,
 }
 
 impl LockArgs {
+    /// How long a request is repeated that isn't in a queue.
+    pub(crate) fn retry_timeout(&self) -> Duration {
+        self.retry_timeout.unwrap_or(RETRY_TIMEOUT_DEFAULT)
+    }
+
+    /// The client that asks for the lock. Only a `--retry-timeout` that the user gave cuts a wait in the queue short.
+    pub(crate) fn client(&self, target: &Target) -> Result<Client, Failure> {
+        let mut builder = target.builder()?;
+        if let Some(retry_timeout) = self.retry_timeout {
+            builder = builder.through_outages(retry_timeout);
+        }
+        target.client_from(builder, self.retry_timeout())
+    }
+
     /// The resource that was named first.
     pub(crate) fn first(&self) -> &str {
         self.resources.first().map_or("", String::as_str)

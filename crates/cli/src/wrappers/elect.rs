@@ -26,7 +26,7 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::time::sleep;
 
-/// How long one acquire is repeated while no node answers. It keeps its place in the queue through a leader change.
+/// How long a request is repeated while no node answers. An acquire that is in the queue goes on through every outage.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a former leader campaigns again, so that a hook that always fails doesn't run in a tight loop.
 const PAUSE: Duration = Duration::from_secs(1);

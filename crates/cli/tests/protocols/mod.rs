@@ -11,6 +11,7 @@ mod elect_hooks;
 mod guard;
 mod hold_limit;
 mod leftovers;
+mod outages;
 mod test_server;
 mod waiting;
 mod wrappers;

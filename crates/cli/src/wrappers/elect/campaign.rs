@@ -3,11 +3,12 @@
 //! A candidate leads only when it holds the lock itself. A status that names it as the holder isn't enough.
 
 use super::PAUSE;
+use crate::cluster::trouble::report_outages;
 use crate::exit::Failure;
 use crate::output::{Output, quoted};
 use kunci_api::wire::Code;
 use kunci_client::unstable::wire::Calls;
-use kunci_client::{Client, HeldLock, LockRequest, Retry};
+use kunci_client::{Client, ErrorKind, HeldLock, LockRequest, Retry};
 use kunci_supervision::elect::{HealthCheck, KnownHolder, Standing};
 use std::convert::Infallible;
 use std::time::Duration;
@@ -35,10 +36,12 @@ pub(super) struct Campaign<'a> {
 impl Campaign<'_> {
     /// Waits for the lock. Fails only if asking again can't help, as when an option is out of policy.
     pub(super) async fn win(&self) -> Result<HeldLock, Failure> {
+        let calls = Calls::of(self.client);
         tokio::select! {
             biased;
             won = self.health.while_healthy(async || self.acquire().await) => won,
-            never = self.follow() => match never {},
+            never = self.follow(&calls) => match never {},
+            never = report_outages(&calls, None, self.output) => match never {},
         }
     }
 
@@ -53,13 +56,15 @@ impl Campaign<'_> {
                 Retry::Anytime => PAUSE,
                 Retry::After(pause) => pause.max(PAUSE),
             };
-            self.output.message(&format!("{error} (the campaign goes on)"));
+            // An outage has been reported already.
+            if !matches!(error.kind(), ErrorKind::Unreachable | ErrorKind::Unavailable(_)) {
+                self.output.message(&format!("{error} (the campaign goes on)"));
+            }
             sleep(pause).await;
         }
     }
 
-    async fn follow(&self) -> Infallible {
-        let calls = Calls::of(self.client);
+    async fn follow(&self, calls: &Calls) -> Infallible {
         loop {
             let holder = match timeout(LOOK_MAX, calls.status(self.standing.resource().clone())).await {
                 Ok(Ok(body)) => KnownHolder::of(body.status),

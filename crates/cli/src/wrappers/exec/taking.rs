@@ -32,14 +32,14 @@ pub(super) async fn take(
     signals: &AllSignals,
     output: &Output,
 ) -> Result<UnusedLock, NotTaken> {
-    let client = target.client(args.lock.retry_timeout).map_err(NotTaken::Refused)?;
+    let client = args.lock.client(target).map_err(NotTaken::Refused)?;
     let acquiring = async {
         let (calls, wait) = (Calls::of(&client), args.waiting.wait());
         let lock = args.lock.request(&client)?.ttl(settings.ttl());
         checks::at_least_early(&client, locks, args.at_least).await?;
         checks::no_upgrade(&calls, locks).await?;
         let lock = Queueing::new(calls, locks, wait, output)
-            .during(args.lock.retry_timeout, acquire(lock, wait))
+            .during(args.lock.retry_timeout(), acquire(lock, wait))
             .await?;
         checks::at_least(&client, locks, args.at_least).await.map(|()| lock)
     };
