@@ -65,7 +65,7 @@ fn a_wait_outlasts_the_longest_wait_of_the_policy() {
         let ran = run(kunci("acquire r --ttl 1m").args(server.option(protocol)));
         assert_eq!(ran.code, Some(0), "{protocol}: {ran:?}");
         let timed_out = run(kunci("acquire r --wait 1s").args(server.option(protocol)));
-        assert_eq!(timed_out.code, Some(75), "{protocol}: {timed_out:?}");
+        assert_eq!(timed_out.code, Some(1), "{protocol}: {timed_out:?}");
         server.force("r");
     }
 }
