@@ -395,6 +395,8 @@ impl Tree {
             ReaperReport::Failed(errno) => self.failure = Some(errno),
             ReaperReport::Ended(end) => {
                 self.family.ended = Some(end);
+                // A lent terminal comes back, so that Ctrl-C can end the wait for what the command left.
+                self.terminal = None;
                 if self.purpose == TreePurpose::OnGain {
                     self.tripwire.disarm();
                 }
