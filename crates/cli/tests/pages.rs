@@ -10,8 +10,8 @@ use std::process::Command;
 /// This page names flags and variables of cargo and of the benchmarks.
 const BENCHMARKS: &str = "benchmarks.md";
 /// Names on the pages that don't belong to the program: variables of the build and of fixtures, errors of scripts in
-/// Redis, an example's flag, flags of xtask, rustc and installers.
-const OF_OTHERS: [&str; 15] = [
+/// Redis, an example's flag, flags of xtask, rustc, timeout and installers.
+const OF_OTHERS: [&str; 16] = [
     "KUNCI_BIN",
     "KUNCI_BLESS",
     "KUNCI_BROKEN",
@@ -24,6 +24,7 @@ const OF_OTHERS: [&str; 15] = [
     "--without-lock",
     "--write",
     "--cfg",
+    "--foreground",
     "--format",
     "--no-deps",
     "--omit",
