@@ -66,6 +66,15 @@ struct LearnedCells {
     routes: RouteTable<Arc<CellClient>>,
 }
 
+impl LearnedCells {
+    /// The cells other than home, first those to which a given address has led.
+    fn given_first(&self, given: &BTreeMap<String, Vec<String>>) -> Vec<&Arc<CellClient>> {
+        let mut cells: Vec<_> = self.others.iter().collect();
+        cells.sort_by_key(|(cluster, _)| !given.contains_key(*cluster));
+        cells.into_iter().map(|(_, cell)| cell).collect()
+    }
+}
+
 impl ClientCells {
     /// Must be called inside a runtime.
     pub(crate) fn new(home: Links, sessions: Option<Sessions>) -> Self {
@@ -101,8 +110,10 @@ impl ClientCells {
         }
         let learned = self.learned();
         let found = learned.routes.find(resource).or_else(|| {
-            let mut connected = learned.others.values().filter(|cell| cell.links.are_up());
-            if self.home.links.are_up() { None } else { connected.next() }
+            if self.home.links.are_up() {
+                return None;
+            }
+            learned.given_first(&self.home.links.other_cells()).into_iter().find(|cell| cell.links.are_up())
         });
         found.unwrap_or(&self.home).clone()
     }
@@ -156,10 +167,10 @@ impl ClientCells {
         learned.others.retain(|cluster, cell| {
             cell.name.get().is_some() || reached.contains_key(cluster) || cell.links.are_up()
         });
-        for (cluster, addresses) in reached {
-            self.open(&mut learned, &cluster, &addresses);
+        for (cluster, addresses) in &reached {
+            self.open(&mut learned, cluster, addresses);
         }
-        let all = std::iter::once(&self.home).chain(learned.others.values());
+        let all = std::iter::once(&self.home).chain(learned.given_first(&reached));
         all.filter(|cell| !failed.contains(cell)).min_by_key(|cell| !cell.links.are_up()).cloned()
     }
 

@@ -1,7 +1,6 @@
 //! Acquiring locks, and leaving nothing behind when that fails.
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use crate::fake::{A, B, C, Fake, NodeCondition, RequestFault};
 use kunci_api::wire::Code;
