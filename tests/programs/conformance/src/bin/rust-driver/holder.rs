@@ -44,6 +44,10 @@ pub(crate) async fn run(command: &DriverCommand) -> anyhow::Result<()> {
 
 async fn connect(command: &DriverCommand, library: &Handle) -> anyhow::Result<Client> {
     let mut builder = Client::builder().owner(command.text("owner")?).hooks(LossReports);
+    // No program can end the library's own thread, so a holder that is to crash runs the library on a runtime that it can end.
+    if command.optional("crash").is_some() {
+        builder = builder.on_callers_runtime();
+    }
     if command.text("way")? == "session" {
         builder = builder.sessions(true);
     }
@@ -81,8 +85,8 @@ fn block_on<F: Future<Output = anyhow::Result<bool>>>(
     std::thread::scope(|scope| scope.spawn(|| runtime.block_on(work())).join().unwrap_or(Ok(false)))
 }
 
-/// Shuts the library's runtime down when the file `crash` appears, and then calls the library. The library has no
-/// thread of its own, so this is the same with and without `fault=runtime`.
+/// Shuts the library's runtime down when the file `crash` appears, and then calls the library. This is the same with
+/// and without `fault=runtime`.
 async fn crash(command: &DriverCommand, runtime: Runtime, client: &OnceCell<Client>) {
     while !command.optional("crash").is_some_and(|file| Path::new(file).exists()) {
         sleep(STEP).await;
