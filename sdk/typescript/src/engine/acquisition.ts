@@ -117,10 +117,7 @@ export class Acquisition {
       const [cell = this.#cells.entry] = this.#inDoubt.keys();
       const leftMs = () => this.#outlastsUntil - links.clock.now();
       if (leftMs() > 0) await this.#cancellation.sleep(Math.min(OUTAGE_PAUSE_MS, leftMs()), cell.links.onNewLeader);
-      if (leftMs() > 0) continue;
-      // The server's time stood still during the outage, so a cluster that is back still has the request waiting.
-      const isBack = repeats > 0 && failure.kind === "unreachable" && cell.links.has("up");
-      throw isBack ? timedOut("unknown") : failure;
+      if (leftMs() <= 0) throw failure;
     }
   }
 

@@ -1,6 +1,7 @@
 // Repeats an acquire, or the begin of its session, until a server has decided it.
 
 import type { Cancellation } from "../cancellation.js";
+import { timedOut } from "../errors.js";
 import type { Decided, Round } from "../links/round.js";
 import { steadyNow } from "../timers.js";
 import { PAUSE_MS } from "../wire/refusal.js";
@@ -30,12 +31,14 @@ export function answerWithinMs(wait: Wait): number {
 export async function decide(asking: Asking, { retryTimeoutMs, outageMs = 0 }: Settings): Promise<Decided> {
   const { round, retries, wait, cancellation } = asking;
   // A single slow try may have been a wait in the queue, but all tries together have a limit.
-  const giveUpAt = steadyNow() + (wait === "try" ? 0 : wait) + retryTimeoutMs + outageMs;
+  const waitEndsAt = steadyNow() + (wait === "try" ? 0 : wait);
+  const giveUpAt = waitEndsAt + retryTimeoutMs + outageMs;
   round.endsAt = giveUpAt + Math.max(DECIDED_WITHIN_MS - retryTimeoutMs, 0);
   // A try at the last moment would only turn a certain refusal into an unknown outcome.
   const hasTimeAfter = (pauseMs: number) => steadyNow() + pauseMs + PAUSE_MS < round.endsAt;
   // All connections can break at one moment although the servers are there, so each is made once more.
   let mayBeCut = true;
+  let hadOutage = retries.mayBeQueued;
   for (;;) {
     const triedAt = steadyNow();
     const attempt = await round.attempt(cancellation).catch((reason: unknown) => {
@@ -52,6 +55,10 @@ export async function decide(asking: Asking, { retryTimeoutMs, outageMs = 0 }: S
       mayBeCut = true;
     }
     if (attempt.type !== "none_left") retries.note(attempt);
+    // The cluster's time stood still without a leader, so its wait ends later.
+    const isStillQueued = wait !== "try" && now >= waitEndsAt && attempt.type === "failed" && attempt.isNodeUp;
+    if (isStillQueued && (hadOutage || round.wasResent)) throw timedOut("unknown");
+    hadOutage ||= now < waitEndsAt;
     if (wait !== "try" && retries.mayBeQueued) round.links.hurry();
     if (attempt.type === "failed" && hasTimeAfter(0)) continue;
     if (attempt.type === "failed" || now >= giveUpAt) throw retries.error();

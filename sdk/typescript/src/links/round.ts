@@ -33,6 +33,8 @@ export interface Failed {
   readonly type: "failed";
   readonly why: string;
   readonly mayBeSent: boolean;
+  /** Whether it has run out of time on a connection that still works. */
+  readonly isNodeUp?: boolean;
   /** Whether it went to an address that the client has learned from a list of members. */
   readonly isLearned: boolean;
 }
@@ -134,7 +136,8 @@ export class Round {
       this.#resend({ type: "failed", why: event.why, mayBeSent: event.type === "late", isLearned }, hop.redirects + 1);
     } else if (event.type === "late") {
       cluster.answersLate(hop.link.node);
-      this.#settle({ type: "failed", why: event.why, mayBeSent: true, isLearned });
+      const isNodeUp = hop.link.health === "up";
+      this.#settle({ type: "failed", why: event.why, mayBeSent: true, isLearned, isNodeUp });
     } else {
       cluster.leadsNoMore(hop.link.node);
       const mayBeSent = event.type === "no_answer";

@@ -308,6 +308,7 @@ class _Request:
         """Is `decide`, and notes what its tries show about the request's place in the queue."""
         waiters = 0 if wait is Wait.TRY else 1
         cell.links.view.waiters += waiters
+        retries.had_outage = self.was_queued
         try:
             decision = await decide(cell.links, request, wait, retries)
         finally:

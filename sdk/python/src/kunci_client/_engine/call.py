@@ -27,6 +27,8 @@ class NoAnswer:
     why: str
     # Another node was announced as the leader, so the request goes there at once.
     is_overtaken: bool = False
+    # The call has run out of time on a connection that still works.
+    is_node_up: bool = False
 
 
 @dataclass(slots=True, eq=False, repr=False)

@@ -14,7 +14,7 @@ from .._errors import Certainty, KunciError, Unavailable
 from .._options import Wait
 from .call import Fate, NoAnswer
 from .links import Links
-from .refusals import PAUSE, Passing, describe, is_wrong_cell, unreachable
+from .refusals import PAUSE, Passing, describe, is_wrong_cell, timed_out, unreachable
 from .tries import Decision, Tries
 
 # How long a release, transfer, cancellation or status request is repeated, and an answer may take.
@@ -40,6 +40,8 @@ class Retries:
         self.certainty = Certainty.NOT_APPLIED
         # A try was sent, and wasn't refused with `applied=no`.
         self.may_be_queued = False
+        # A try has failed before the wait was over.
+        self.had_outage = False
         self._refused_since: float | None = None
         self._last_refusal: Passing | None = None
         self._last_failure = "no answer came"
@@ -91,7 +93,8 @@ async def decide(
     now = links.loop.time
     waits_for, within = limits_of(wait)
     # One slow try may have been a wait in the queue, but all tries together have a limit.
-    give_up_at = now() + waits_for + retries.limit
+    wait_ends_at = now() + waits_for
+    give_up_at = wait_ends_at + retries.limit
     ends_at = now() + waits_for + max(retries.limit, _DECIDED_WITHIN)
     may_be_cut = True
     with Tries(links, request, ends_at) as tries:
@@ -102,6 +105,13 @@ async def decide(
                 retries.note_unknown()
             if isinstance(result, Decision):
                 return result
+            is_waiting = isinstance(result, NoAnswer) and result.is_node_up and wait is not Wait.TRY
+            if is_waiting and (retries.had_outage or tries.was_resent):
+                # The cluster's time stood still without a leader, so its wait ends later.
+                error = timed_out()
+                error.certainty = Certainty.UNKNOWN
+                raise error
+            retries.had_outage |= now() < wait_ends_at
             was_long = now() - tried_at >= _WAITED_LONG
             if result is None:
                 if tried_at >= give_up_at:

@@ -9,7 +9,7 @@ from typing import Self
 
 from .. import _wire as wire
 from .call import Call, Fate, NoAnswer
-from .link import Link
+from .link import Health, Link
 from .links import Links
 from .reactor import resolve
 from .refusals import BEST_EFFORT, NO_LEADER, PAUSE, Passing, is_wrong_cell, passing
@@ -144,7 +144,7 @@ class Tries:
         if call is self._awaited:
             call.link.doubt(within)
             why = f"no answer from {call.link.address} within {within:.3g} s"
-            call.tell(NoAnswer(Fate.LATE, why))
+            call.tell(NoAnswer(Fate.LATE, why, is_node_up=call.link.health() is Health.UP))
 
     def _hear(self, call: Call, result: wire.Outcome | NoAnswer) -> None:
         if not (isinstance(result, NoAnswer) and result.fate is Fate.LATE):
