@@ -1,30 +1,23 @@
 #!/usr/bin/env bash
 # Runs the tests of integrations/electors with the oldest client-go that the Kubernetes module supports, or with the
-# newest elector. integrations.sh calls it with its own environment. Further arguments go to `go test`.
+# newest. integrations.sh calls it with its own environment. Further arguments go to `go test`.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-newest=v0.38.0
 project=$(mktemp -d)
 trap 'rm -rf "$project"' EXIT
 cp -R "$here"/integrations/{electors,process} "$project"
 cd "$project"
+cp "$here"/kubernetes/go.{mod,sum} .
+go mod edit -module=kunci.example/integrations -require=kunci.example/kunci-kubernetes@v0.4.0
 
 case $1 in
 oldest)
-    cp "$here"/kubernetes/go.{mod,sum} .
-    go mod edit -module=kunci.example/integrations -go=1.26.0 -require=kunci.example/kunci-kubernetes@v0.4.0
+    go mod edit -go=1.26.0
     ;;
 newest)
-    # That release needs Go 1.27, so the go command downloads it and then fails. Its elector also compiles with the
-    # client-go of integrations/go.mod, apart from one interface.
-    go mod download k8s.io/client-go@$newest 2>download.log || true
-    source=$(go env GOMODCACHE)/k8s.io/client-go@$newest
-    [[ -d $source ]] || { cat download.log >&2; exit 1; }
-    mkdir leaderelection
-    install -m 644 "$source"/tools/leaderelection/{leaderelection,writegate,healthzadaptor,metrics}.go leaderelection
-    sed -i -e '\,"k8s.io/client-go/util/workqueue",d' -e 's/= workqueue.Pausable/interface{ Pause(); Resume() }/' leaderelection/writegate.go
-    sed -i 's,"k8s.io/client-go/tools/leaderelection","kunci.example/integrations/leaderelection",' electors/*.go
-    cp "$here"/integrations/go.{mod,sum} .
+    # That release needs a newer Go, which the go command downloads as a module.
+    export GOTOOLCHAIN=go1.27.0
+    go mod edit -go=1.27.0 -require=k8s.io/client-go@v0.38.0
     export TEST_ALL_OPTIONS=1
     ;;
 *)

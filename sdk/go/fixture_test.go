@@ -195,7 +195,7 @@ func TestAWrongAccessTokenIsNamedAsTheCause(t *testing.T) {
 }
 
 func TestATokenThatExecHasWithheldIsNamedAsTheCause(t *testing.T) {
-	t.Setenv("KUNCI_ACCESS_TOKEN_WITHHELD", "1")
+	t.Setenv("KUNCI_ACCESS_WITHHELD", "1")
 	server := kuncitest.Start(t, kuncitest.RequireAccess())
 	server.AccessToken = ""
 	says(t, is(t, errOf(server.Client().Status(background, "r")), kunci.ErrRefused), "--pass-access-token")

@@ -194,7 +194,7 @@ func (c *conn) nextAnswer() (*wire.Answer, error) {
 		// A node gives a caller with a bad token the same answer as one without any.
 		answer.Detail = "the node refused this client's access token, which is wrong, revoked or expired: " +
 			"`kunci access token new` makes a new one"
-	case os.Getenv("KUNCI_ACCESS_TOKEN_WITHHELD") == "1":
+	case os.Getenv("KUNCI_ACCESS_WITHHELD") == "1":
 		answer.Detail += "; the `kunci exec` or `kunci elect` around this program keeps its access token to itself: " +
 			"give it --pass-access-token"
 	}
