@@ -3,6 +3,7 @@
 package kunci
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -101,7 +102,11 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 			asked.keeper.leave(sent.session)
 			return lock, nil
 		}
+		p.mayBeQueued = sent.mayBeQueued
 		pause, final := r.after(err, &p, time.Since(began))
+		if p.outlasts(final, time.Since(began)) {
+			pause, final = min(max(final.After, wire.Pause), waiterTriesEvery), nil
+		}
 		if s := open[asked]; s != nil && final == nil {
 			// Another cell may repeat a grant of this session, whose end would then release the caller's lock.
 			asked.keeper.forbidEnd(s)
@@ -119,6 +124,13 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 			rest.Wait = time.Millisecond
 		}
 	}
+}
+
+// outlasts reports whether a waiter repeats its request after an error that ends any other acquire: a temporary
+// refusal, or redirects in a circle.
+func (p *plan) outlasts(err *Error, waited time.Duration) bool {
+	isTemporary := err != nil && err.Retry == RetryAfter && (err.Kind == ErrRefused || err.Kind == ErrUnavailable)
+	return isTemporary && p.mayBeQueued && !p.Try && waited < cmp.Or(p.Wait, wire.WaitMax)
 }
 
 // openRequests has the cells that may still have a request, each with its session there or nil. The request keeps its
@@ -156,7 +168,9 @@ func (c *cell) requestHere(ctx context.Context, p *plan, open openRequests) (loc
 		return nil, c.redirectOr(ctx, p.Key, err)
 	}
 	tries, waitEndsAt := newRetries(c.retryTimeout), endOfWait(&p.Request, time.Now())
+	tries.mayBeQueued = p.mayBeQueued
 	reply, err := c.decide(ctx, &p.Request, &tries)
+	p.mayBeQueued = tries.mayBeQueued
 	if reply.Answer == links.BestEffortRefusal {
 		err = bestEffort(tries.certainty)
 	} else if err == nil {

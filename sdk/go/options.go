@@ -73,6 +73,8 @@ type plan struct {
 	singly       bool // the lock can't belong to a session
 	failIfBusy   bool
 	session      *session // of the request under way; nil outside a session
+
+	mayBeQueued bool // a try under the current request id may have reached a queue
 }
 
 func (c *Client) plan(resource string, opts []Option) (plan, *Error) {
