@@ -52,7 +52,7 @@ impl ScenarioChecker<'_> {
             ["members", "replaced"] => self.nodes.replace_members().await?,
             ["quorum" | "node" | "nodes", "back"] => self.start_missing().await?,
             ["nodes", "die"] => {
-                self.nodes.members.into_iter().try_for_each(|index| self.nodes.kill(index))?
+                self.nodes.members.into_iter().try_for_each(|index| self.nodes.kill(index))?;
             }
             ["leader" | "follower" | "quorum", _, ..] => self.leader_step(&step.words).await?,
             _ => self.network_step(&step.words)?,
