@@ -72,7 +72,8 @@ pub fn reporter<A: AsRef<str>>(
     client: ClientBuilder,
     addresses: &[A],
 ) -> Result<(Reporter, impl Future<Output = ()> + Send + use<A>), kunci_client::Error> {
-    let client = client.on_callers_runtime().retry_timeout(TAKEN_WITHIN).build(addresses.iter().map(AsRef::as_ref))?;
+    let client =
+        client.on_callers_runtime().retry_timeout(TAKEN_WITHIN).build(addresses.iter().map(AsRef::as_ref))?;
     let (queue, waiting) = mpsc::channel(WAITING_MAX);
     let counted = Arc::<Counted>::default();
     Ok((Reporter { queue, counted: Arc::clone(&counted) }, send(client, waiting, counted)))

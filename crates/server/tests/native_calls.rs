@@ -106,8 +106,6 @@ async fn values_out_of_policy_are_refused_with_what_is_allowed() {
     for (line, field_name, max) in [
         ("A k 0 try", "lease_s", "3600000"),
         ("A k 18446744073709551615 try", "lease_s", "3600000"),
-        ("A k 30 3600.001", "wait_s", "3600000"),
-        ("A k 30 99999999999999999999", "wait_s", "3600000"),
         ("A k 30 try delay=601", "delay", "600000"),
     ] {
         let refused = client.ask(line).await;
@@ -129,7 +127,7 @@ async fn only_a_wait_of_zero_without_a_request_id_is_bounded_by_the_policy() {
     assert!(client.ask("A k 30 try").await.starts_with("H A k"));
     assert!(began.elapsed() < Duration::from_millis(500));
     let mut patient = node.connect().await;
-    patient.say("A k 30 0 req=first #1\nA k 30 21600 req=second #2").await;
+    patient.say("A k 30 0 req=first #1\nA k 30 99999999999999999999 req=second #2").await;
     node.attached("k", 2).await;
 
     let timed_out = client.ask("A k 30 0").await;

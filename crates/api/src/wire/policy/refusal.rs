@@ -80,8 +80,7 @@ mod tests {
 
     #[test]
     fn a_limit_that_contradicts_another_names_both() {
-        let mut policy = ClusterPolicy::of_new_cluster();
-        policy.ttl_ms_max = 30 * HOUR_MS;
+        let policy = ClusterPolicy { ttl_ms_max: 30 * HOUR_MS, ..ClusterPolicy::default() };
         let invalid = policy.check().unwrap_err();
         assert_eq!(
             Problem::from(invalid).detail,

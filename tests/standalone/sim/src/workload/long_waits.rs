@@ -164,7 +164,7 @@ async fn wait_over_http(host: &HostNetwork, addresses: &[String], name: &str) ->
         match http::call(from, address, Method::POST, &path, Some(&body)).await {
             Ok(answer) if answer.status == 200 => return answer.body["fencingToken"].as_u64(),
             Ok(answer) if matches!(answer.body["code"].as_str(), Some("timed_out" | "cancelled")) => {
-                request += 1
+                request += 1;
             }
             Ok(_) | Err(_) => sleep(AGAIN_AFTER).await,
         }
