@@ -102,7 +102,8 @@ impl FirstHolder<'_> {
         if !is_library(name) {
             return process.spawn(async move { wait_over_http(&host, &addresses, name).await });
         }
-        let builder = holders::builder(self.sim, name);
+        // The builder takes the network of the process that makes it.
+        let builder = process.enter(|| holders::builder(self.sim, name));
         process.spawn(async move {
             let client = builder.connect(addresses).await.ok()?;
             let lock = client.lock(RESOURCE).acquire().await.ok()?;
