@@ -223,6 +223,20 @@ def test_a_job_is_done_only_if_its_transaction_commits(client: Client) -> None:
     assert job() is None
 
 
+@each_database
+def test_a_job_is_undone_with_its_own_savepoint_only(client: Client, alias: str) -> None:
+    job = run_once("r", at_least=HOUR, client=client)(lambda: pay(alias))
+    with atomic(alias), suppress(KeyError), atomic(alias):
+        job()
+        raise KeyError
+    with atomic(alias):
+        job()
+        with suppress(KeyError), atomic(alias):
+            raise KeyError
+    job()
+    assert committed(alias) == 1
+
+
 def test_a_test_case_releases_at_the_end_of_each_block(kunci: TestServer, client: Client) -> None:
     class Case(test.TestCase):
         databases = "__all__"

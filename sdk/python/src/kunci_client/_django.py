@@ -13,6 +13,9 @@ class Follower(Protocol):
     def check(self) -> None:
         """Is called before the commit. An exception rolls the transaction back instead."""
 
+    def undo(self) -> None:
+        """Is called when a rollback to a savepoint undoes what was written before this followed."""
+
     def end(self, transaction: "Transaction", *, is_committed: bool) -> None:
         """Is called when the database has ended the transaction, before `on_commit` hooks run."""
 
@@ -21,7 +24,8 @@ class Transaction:
     """The current transaction of one connection.
 
     Django has no hook for a rollback, nor one that can prevent a commit. So this wraps the three
-    methods through which each backend ends a transaction, in this one connection.
+    methods through which each backend ends a transaction, and those of savepoints, in this one
+    connection.
     """
 
     def __init__(self, connection: Any) -> None:
@@ -30,6 +34,25 @@ class Transaction:
         connection._commit = self._wrap(connection._commit, is_commit=True)
         connection._rollback = self._wrap(connection._rollback, is_commit=False)
         connection._close = self._wrap(connection._close, is_commit=False)
+        # The followers that were there when a savepoint was made. A rollback to it spares them.
+        self._spared: dict[str, list[Follower]] = {}
+        self._watch_savepoints(connection._savepoint, connection._savepoint_rollback)
+
+    def _watch_savepoints(
+        self, make: Callable[[str], object], roll_back: Callable[[str], object]
+    ) -> None:
+        def made(name: str) -> object:
+            if self.followers:
+                self._spared[name] = list(self.followers)
+            return make(name)
+
+        def rolled_back(name: str) -> object:
+            for follower in self.followers:
+                if follower not in self._spared.get(name, ()):
+                    follower.undo()
+            return roll_back(name)
+
+        self._connection._savepoint, self._connection._savepoint_rollback = made, rolled_back
 
     def _wrap(self, end: Callable[[], object], *, is_commit: bool) -> Callable[[], object]:
         def wrapped() -> object:
@@ -59,6 +82,7 @@ class Transaction:
             raise
 
     def _tell(self, *, is_committed: bool) -> None:
+        self._spared.clear()
         while self.followers:
             try:
                 self.followers.pop().end(self, is_committed=is_committed)

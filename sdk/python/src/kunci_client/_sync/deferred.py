@@ -25,11 +25,14 @@ class DeferredRelease:
         if loss := self.lock._lease.loss():
             raise self.lock._lease.lost_by(loss)
 
+    def undo(self) -> None:
+        # A job whose writes are undone isn't done.
+        self.close_for = 0
+
     def end(self, transaction: Transaction, *, is_committed: bool) -> None:
         self._transactions.remove(transaction)
         if not is_committed:
-            # A job whose writes are undone isn't done.
-            self.close_for = 0
+            self.undo()
         if self._transactions:
             return
         try:
