@@ -174,6 +174,20 @@ class TransactionsTest {
     assertFalse(request.runOnce(HOUR, lock -> {}));
   }
 
+  @Test
+  void aJobIsUndoneWithItsOwnSavepointOnly() throws Exception {
+    TransactionStatus first = begin(PROPAGATION_REQUIRED);
+    TransactionStatus around = begin(PROPAGATION_NESTED);
+    assertTrue(request.runOnce(HOUR, lock -> {}));
+    manager.rollback(around);
+    manager.commit(first);
+    TransactionStatus second = begin(PROPAGATION_REQUIRED);
+    assertTrue(request.runOnce(HOUR, lock -> {}));
+    manager.rollback(begin(PROPAGATION_NESTED));
+    manager.commit(second);
+    assertFalse(request.runOnce(HOUR, lock -> {}));
+  }
+
   private TransactionStatus begin(int propagation) {
     return manager.getTransaction(new DefaultTransactionDefinition(propagation));
   }

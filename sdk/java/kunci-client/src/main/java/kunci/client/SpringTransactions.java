@@ -3,6 +3,9 @@ package kunci.client;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
+import java.util.HashSet;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Follows the calling thread's transaction, if the program has Spring. It uses reflection, so that
@@ -42,6 +45,9 @@ record SpringTransactions(
   }
 
   private static InvocationHandler handlerFor(Listener listener) {
+    // A rollback to any other savepoint undoes what was written before the listener came.
+    Set<Object> laterSavepoints = new HashSet<>();
+    AtomicBoolean isUndone = new AtomicBoolean();
     return (proxy, method, arguments) ->
         switch (method.getName()) {
           case "beforeCommit" -> {
@@ -51,8 +57,16 @@ record SpringTransactions(
             }
             yield null;
           }
+          case "savepoint" -> {
+            laterSavepoints.add(arguments[0]);
+            yield null;
+          }
+          case "savepointRollback" -> {
+            isUndone.compareAndSet(false, !laterSavepoints.contains(arguments[0]));
+            yield null;
+          }
           case "afterCompletion" -> {
-            listener.ended((int) arguments[0] == COMMITTED);
+            listener.ended((int) arguments[0] == COMMITTED && !isUndone.get());
             yield null;
           }
           case "equals" -> proxy == arguments[0];
