@@ -45,6 +45,8 @@ pub(crate) async fn skip_releases(sim: &Simulation) {
     while sim.leader().is_none() {
         sleep(STEP).await;
     }
+    // Otherwise the first nodes would be started again while the last ones still run the earlier release.
+    let _claims: Vec<_> = sim.names().iter().filter_map(|name| sim.claim_named(name)).collect();
     for name in sim.names() {
         sim.stop(&name).await;
     }
