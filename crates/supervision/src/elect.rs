@@ -112,6 +112,8 @@ impl Sidecar<'_> {
             Err(why) = self.watch(&mut service, &lock, environment) => why,
             never = self.warn_of_hold_limit(&lock) => match never {},
         };
+        let is_at_limit = request.is_none() && lock.held().is_final();
+        let kind = if is_at_limit { ReleaseKind::AtHoldLimit } else { ReleaseKind::Plain };
         self.standing.step_down();
         self.health.check_as_leader(None);
         self.output.write(&format!("no longer leading {resource}: {why}"));
@@ -136,7 +138,7 @@ impl Sidecar<'_> {
         let leftovers = self.leftovers.check(service.into_on_gain(), time, self.output).await;
         let work = work.and_then(|proof| leftovers.map(|()| proof));
         // `Standing` dropped its reference to the lock when it stepped down, so this is the last one.
-        Arc::into_inner(lock).ok_or(NotStopped)?.settle(work, ReleaseKind::Plain, self.output).await;
+        Arc::into_inner(lock).ok_or(NotStopped)?.settle(work, kind, self.output).await;
         result
     }
 

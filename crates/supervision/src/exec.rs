@@ -101,6 +101,7 @@ impl LockedCommand<'_> {
         };
         tree.dismiss();
         let kind = match (&result, at_least) {
+            (Err(ExecError::Lost), _) if lock.held().is_final() => ReleaseKind::AtHoldLimit,
             (Err(ExecError::Lost), _) => ReleaseKind::AfterLoss,
             (Ok(CommandEnd::Code(0)), Some(at_least)) => ReleaseKind::StayClosed(at_least),
             // After a failure another machine may take the lock at once.

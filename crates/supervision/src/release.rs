@@ -51,6 +51,8 @@ pub(crate) enum ReleaseKind {
     Plain,
     /// The user knows already that the lock is lost.
     AfterLoss,
+    /// The hold limit has ended the work. The lease is left to expire, which is seconds away, so that the history names the limit.
+    AtHoldLimit,
     /// Nobody else gets the resource until this long after the grant.
     StayClosed(Duration),
 }
@@ -125,6 +127,9 @@ impl LockInUse {
             ));
             return;
         }
+        if matches!(kind, ReleaseKind::AtHoldLimit) {
+            return held.leave();
+        }
         let at_most = if matches!(kind, ReleaseKind::AfterLoss) { RELEASE_AFTER_LOSS } else { RELEASE_MAX };
         let why = match timeout(at_most, release(held, kind, &self.client)).await {
             Ok(Ok(())) => return,
@@ -135,9 +140,7 @@ impl LockInUse {
             ReleaseKind::StayClosed(_) => {
                 format!("keep {resources} closed: {why}; it may be free before --at-least is over")
             }
-            ReleaseKind::Plain | ReleaseKind::AfterLoss => {
-                format!("release {resources}: {why}; its lease ends by itself")
-            }
+            _ => format!("release {resources}: {why}; its lease ends by itself"),
         });
     }
 }

@@ -91,6 +91,13 @@ fn after_a_failed_on_loss_the_sidecar_does_not_wait_for_the_service() {
 }
 
 #[test]
+fn work_that_nothing_would_stop_is_refused() {
+    let server = Server::start();
+    let ran = server.ask("native", "elect r --on-gain true");
+    assert!(ran.code == Some(2) && ran.stderr.contains("add --on-loss"), "{ran:?}");
+}
+
+#[test]
 fn on_loss_gets_a_new_process_if_the_one_that_waited_was_killed() {
     let (server, directory) = (Server::start(), kunci_harness::tempdir());
     let mut command = kunci("elect r --stop-first=false");

@@ -2,6 +2,7 @@
 
 use kunci_harness::processes::Background;
 use kunci_harness::server::{Server, exec, kunci, run};
+use kunci_harness::until;
 
 const WARNING: &str = "the lock on r is about to reach its hold limit, the policy's totalHoldMsMax";
 const REASON: &str = "has reached its hold limit, the policy's totalHoldMsMax";
@@ -17,10 +18,16 @@ fn warns_and_then_names_the_limit(said: &str) -> bool {
     said.split_once(WARNING).is_some_and(|(_, later)| later.contains(REASON))
 }
 
+fn until_the_history_names_the_limit(server: &Server) {
+    until("the history names the limit", || server.ask("http", "history r").stdout.contains("hold_limit"));
+}
+
 #[test]
 fn exec_warns_of_the_hold_limit_and_names_it_afterwards() {
-    let ran = run(&mut exec(&server_with_a_short_limit(), "r", "--ttl 12s --grace 100ms", "exec sleep 600"));
+    let server = server_with_a_short_limit();
+    let ran = run(&mut exec(&server, "r", "--ttl 12s --grace 100ms", "exec sleep 600"));
     assert!(ran.code == Some(76) && warns_and_then_names_the_limit(&ran.stderr), "{ran:?}");
+    until_the_history_names_the_limit(&server);
 }
 
 #[test]
@@ -29,4 +36,5 @@ fn elect_warns_of_the_hold_limit_and_names_it_afterwards() {
     let sidecar = Background::start(kunci("elect r --ttl 12s --grace 100ms").args(server.option("native")));
     sidecar.until_said("no longer leading");
     assert!(warns_and_then_names_the_limit(&sidecar.said()), "{}", sidecar.said());
+    until_the_history_names_the_limit(&server);
 }

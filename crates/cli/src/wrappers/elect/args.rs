@@ -21,7 +21,8 @@ pub(crate) struct ElectArgs {
     /// Serve GET /leader and GET /events at this address, such as 127.0.0.1:7410, without authentication.
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) listen: Option<SocketAddr>,
-    /// A shell command to run when this candidate begins to lead. If it fails, the candidate steps down.
+    /// A shell command to run when this candidate begins to lead. If it fails, the candidate steps down. It needs --on-loss
+    /// or --listen, so that its work ends when another candidate leads.
     #[arg(long, value_name = "CMD")]
     pub(crate) on_gain: Option<OsString>,
     /// A shell command that stops the leader's work, and exits with 0 only when the work has stopped. It runs when this

@@ -30,10 +30,16 @@ pub(super) fn hooks(args: &ElectArgs, output: &Output) -> Result<(), Failure> {
             "--on-loss is empty, and --stop-first needs a command that stops the work",
         ));
     }
+    if on_gain.is_some() && args.on_loss.is_none() && args.listen.is_none() {
+        return Err(Failure::usage(
+            "nothing would stop the work of --on-gain when another candidate leads: add --on-loss with a command that \
+             stops it, or --on-loss true if --on-gain starts no work",
+        ));
+    }
     if on_gain.or(health_check).is_some() {
         warn_without_proc(output);
     }
-    if on_gain.is_some() && on_loss.is_none() && (args.listen.is_none() || args.on_loss.is_some()) {
+    if on_gain.is_some() && on_loss.is_none() && args.on_loss.is_some() {
         output.message("nothing stops the work of --on-gain when another candidate leads: add --on-loss");
     }
     if on_loss.is_some() && (guard::inherited().is_some() || std::env::var_os(HELD).is_some()) {
