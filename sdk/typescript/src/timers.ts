@@ -38,8 +38,13 @@ export class Timer {
   }
 
   #start(ms: number, ring: () => void): void {
-    if (ms > DELAY_MS_MAX) this.#socket.setTimeout(DELAY_MS_MAX, () => this.#start(ms - DELAY_MS_MAX, ring));
-    else this.#socket.setTimeout(Math.max(Math.ceil(ms), 1), ring);
+    const endsAt = steadyNow() + ms;
+    // Node's timers count whole milliseconds, so one may ring a little early.
+    this.#socket.setTimeout(Math.min(Math.max(Math.ceil(ms), 1), DELAY_MS_MAX), () => {
+      const leftMs = endsAt - steadyNow();
+      if (leftMs > 0) this.#start(leftMs, ring);
+      else ring();
+    });
   }
 }
 
