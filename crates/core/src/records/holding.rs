@@ -43,12 +43,30 @@ pub(crate) struct Lease {
     /// The TTL of the last renewal.
     pub(crate) ttl: Ttl,
     pub(crate) granted_at: ClusterTime,
-    /// For how long earlier holders had the lock before they transferred it, in ms. That time counts for the hold limit.
-    pub(crate) held_before_ms: u64,
+    /// For how long earlier holders had the lock before they transferred it. That time counts for the hold limit.
+    pub(crate) held_before: PackedMs,
     /// The hold limit as of the grant or the last renewal, which didn't extend the lease past it.
     pub(crate) hold_until: ClusterTime,
     pub(crate) delivery: GrantDelivery,
     pub(crate) grace: Grace,
+}
+
+/// Up to 8,900 years in ms. It fits into the padding of a [`Lease`], whose size the policy's count of bytes relies on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PackedMs([u8; 6]);
+
+impl PackedMs {
+    pub(crate) const ZERO: Self = Self([0; 6]);
+
+    /// A longer time becomes the longest.
+    pub(crate) fn new(ms: u64) -> Self {
+        let [_, _, low @ ..] = ms.min((1 << 48) - 1).to_be_bytes();
+        Self(low)
+    }
+
+    pub(crate) fn get(self) -> u64 {
+        self.0.into_iter().fold(0, |ms, byte| ms << 8 | u64::from(byte))
+    }
 }
 
 /// Whether a client may know of the grant.

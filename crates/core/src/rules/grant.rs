@@ -11,7 +11,7 @@
 use crate::broken::broken;
 use crate::records::countdown::Grace;
 use crate::records::event::{ResourceChange, Span, SpanOf};
-use crate::records::holding::{GrantDelivery, Holding, HoldingKind, Lease};
+use crate::records::holding::{GrantDelivery, Holding, HoldingKind, Lease, PackedMs};
 use crate::records::outcome::{OutcomeRecord, RequestEnd, hash_of_lease};
 use crate::records::past::PastTime;
 use crate::records::reply::{Grant, LeaseEnd, Repeated, WaitEnd};
@@ -74,7 +74,7 @@ impl LockTable {
             fence_epoch: self.running_epoch(&terms.locks).unwrap_or(token),
             ttl: terms.ttl,
             granted_at: now,
-            held_before_ms: 0,
+            held_before: PackedMs::ZERO,
             hold_until: now.plus_ms(self.head.policy.total_hold_ms_max),
             delivery: GrantDelivery::Confirmed,
             grace: Grace::Unused,
@@ -87,8 +87,8 @@ impl LockTable {
                 (wanted.min(lease.hold_until), waited_since)
             }
             LeaseBeginning::Transferred(old) => {
-                (lease.held_before_ms, lease.hold_until) =
-                    (self.held_in_all_ms(old), self.hold_limit_of(old));
+                (lease.held_before, lease.hold_until) =
+                    (PackedMs::new(self.held_in_all_ms(old)), self.hold_limit_of(old));
                 if wanted > lease.hold_until {
                     // Otherwise alternating transfers and leader changes could keep a lease past its total-hold limit for ever.
                     lease.grace = old.current().grace;

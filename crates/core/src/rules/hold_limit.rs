@@ -15,7 +15,7 @@ impl LockTable {
         if self.feature_level() < FeatureLevel::LASTING_LEASES {
             return lease.hold_until;
         }
-        let allowed_ms = self.head.policy.total_hold_ms_max.saturating_sub(lease.held_before_ms);
+        let allowed_ms = self.head.policy.total_hold_ms_max.saturating_sub(lease.held_before.get());
         let by_policy = PastTime(lease.granted_at).plus_ms(allowed_ms);
         if holding.session().is_some() { by_policy.max(lease.hold_until) } else { by_policy }
     }
@@ -26,6 +26,6 @@ impl LockTable {
         if self.feature_level() < FeatureLevel::LASTING_LEASES {
             return 0;
         }
-        lease.held_before_ms.saturating_add(PastTime(lease.granted_at).age_ms(self.now()))
+        lease.held_before.get().saturating_add(PastTime(lease.granted_at).age_ms(self.now()))
     }
 }

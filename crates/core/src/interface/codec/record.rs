@@ -3,7 +3,7 @@
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use crate::records::countdown::Grace;
 use crate::records::fingerprint::RetryFingerprint;
-use crate::records::holding::{GrantDelivery, Holding, HoldingKind, Lease};
+use crate::records::holding::{GrantDelivery, Holding, HoldingKind, Lease, PackedMs};
 use crate::records::outcome::{NamespaceBucket, OutcomeRecord, RequestEnd};
 use crate::records::request::{Attachment, LeaseTerms, Returnable, Waiter};
 use crate::records::request_key::{RequestDigest, RequestKey};
@@ -22,11 +22,11 @@ pub(crate) fn write_holding(writer: &mut ByteWriter, holding: &Holding) {
     writer.time(holding.until);
     match holding.kind {
         HoldingKind::Lease(lease) => {
-            if lease.held_before_ms == 0 {
+            if lease.held_before == PackedMs::ZERO {
                 writer.u8(0);
             } else {
                 writer.u8(TRANSFERRED_LEASE);
-                writer.u64(lease.held_before_ms);
+                writer.u64(lease.held_before.get());
             }
             writer.u64(lease.fence_epoch.get());
             writer.u64(lease.ttl.as_ms());
@@ -47,7 +47,7 @@ pub(crate) fn read_holding(reader: &mut ByteReader<'_>) -> Result<Holding, Decod
     let (terms, token, until) = (read_terms(reader)?, reader.token()?, reader.time()?);
     let kind = match reader.u8("holding")? {
         tag @ (0 | TRANSFERRED_LEASE) => HoldingKind::Lease(Lease {
-            held_before_ms: if tag == 0 { 0 } else { reader.u64("time of earlier holders")? },
+            held_before: PackedMs::new(if tag == 0 { 0 } else { reader.u64("time of earlier holders")? }),
             fence_epoch: reader.token()?,
             ttl: reader.ttl()?,
             granted_at: reader.time()?,

@@ -1,7 +1,7 @@
 //! The source reads what it sends: pages of outcomes, and the parts of a sealed shard.
 
 use crate::records::cell::{Move, MovePhase, OutcomePage, PartCursor, Shard, ShardPart};
-use crate::records::holding::{Holding, HoldingKind, Lease};
+use crate::records::holding::{Holding, HoldingKind, Lease, PackedMs};
 use crate::records::migration::{IncomingMove, ShardRecord};
 use crate::records::outcome::{NamespaceBucket, OutcomeRecord, RequestEnd};
 use crate::records::past::PastTime;
@@ -122,7 +122,9 @@ impl LockTable {
 /// last transfer.
 fn without_earlier_holders(holding: &Holding) -> Holding {
     match holding.lease() {
-        Some(lease) => holding.with(holding.until, HoldingKind::Lease(Lease { held_before_ms: 0, ..lease })),
+        Some(lease) => {
+            holding.with(holding.until, HoldingKind::Lease(Lease { held_before: PackedMs::ZERO, ..lease }))
+        }
         None => holding.clone(),
     }
 }
