@@ -371,7 +371,7 @@ pub(crate) fn problem_text(problem: &Problem) -> String {
         }
         Code::BestEffort => format!("{}; {BEST_EFFORT_FIX} ClientBuilder::best_effort(true)", problem.detail),
         Code::Unauthenticated if is_token_withheld(problem) => format!(
-            "{}; the `kunci exec` or `kunci elect` around this program keeps its access token to itself: give it \
+            "{}; the `exec` or `elect` of kunci around this program keeps its access token to itself: give it \
              --pass-access-token",
             problem.detail
         ),

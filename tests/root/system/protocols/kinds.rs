@@ -147,7 +147,7 @@ fn watch_top_and_audit_show_modes_transfers_and_closures() {
     assert_shown(&server.done("ls").stdout, "… MODE HOLDERS CLOSED\nr a 1 … permits 5/10 2 moving");
     assert_shown(
         &server.done("status r").stdout,
-        "… HELD FOR PERMITS ADDRESS\na 1 … 2 127.0.0.1:…\nc 4 … 3 127.0.0.1:…",
+        "… HELD FOR HOLD LIMIT IN PERMITS ADDRESS\na 1 … 2 127.0.0.1:…\nc 4 … 3 127.0.0.1:…",
     );
     let transferred = server.ask("http", "force-release r --token 2 --reason stuck");
     assert_shown(&transferred.stderr, "…; `kunci status` shows each holder's token");

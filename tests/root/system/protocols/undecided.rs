@@ -41,7 +41,7 @@ fn serve(stream: TcpStream, answer: &str, log: &Mutex<Vec<String>>) -> std::io::
         let line = line?;
         let tag = line.rsplit_once(' ').map(|(_, tag)| tag).unwrap_or_default();
         if line.starts_with("H ") {
-            writeln!(out, "W H version=1 cluster=c1 at=1.0 {tag}")?;
+            writeln!(out, "W H version=3 cluster=c1 at=1.0 {tag}")?;
             continue;
         }
         log.lock().unwrap().push(line.clone());

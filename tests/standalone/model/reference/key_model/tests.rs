@@ -75,11 +75,12 @@ impl KeyReferences {
         let commands = vec![
             Command::ChangeAccess(ChangeAccess { replaces: None, changes }),
             Command::RaiseFeatureLevel(RaiseFeatureLevel { level: FeatureLevel::NEWEST }),
-            Command::SetPolicy(SetPolicy::new(Revision::ZERO, policy.clone())),
+            // The new level has changed the hold limit.
+            Command::SetPolicy(SetPolicy::new(Revision::new(2).unwrap(), policy.clone())),
         ];
         let mut table = LockTable::new();
         table.apply(&Entry::new(ClusterTime::START, commands));
-        let model = KeyModel { revision: 2, policy_revision: 2, policy, ..KeyModel::default() };
+        let model = KeyModel { revision: 3, policy_revision: 3, policy, ..KeyModel::default() };
         Self { table, model, reached: BTreeSet::new() }
     }
 
