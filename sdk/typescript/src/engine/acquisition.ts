@@ -1,6 +1,7 @@
 // One acquire, from the first try to a lease that the caller can rely on. It leaves no request behind.
 
 import type { Cancellation } from "../cancellation.js";
+import { CLOCK_STEP_MS } from "../clock.js";
 import { bestEffort, hasKind, KunciError, leaseEnded, timedOut, wrongAnswer } from "../errors.js";
 import { deadlineOf, type Term } from "../lease/lease.js";
 import { lossAt } from "../lease/state.js";
@@ -117,7 +118,10 @@ export class Acquisition {
       const [cell = this.#cells.entry] = this.#inDoubt.keys();
       const leftMs = () => this.#outlastsUntil - links.clock.now();
       if (leftMs() > 0) await this.#cancellation.sleep(Math.min(OUTAGE_PAUSE_MS, leftMs()), cell.links.onNewLeader);
-      if (leftMs() <= 0) throw failure;
+      if (leftMs() > 0) continue;
+      // The clock may have stepped ahead by that much, and a wait must not end early.
+      await this.#cancellation.sleep(CLOCK_STEP_MS);
+      throw failure;
     }
   }
 
