@@ -199,6 +199,7 @@ impl Keeper {
                 self.forget(key);
                 self.others.push(Box::pin(order.run(self.links.clone())));
             }
+            KeeperCommand::Wake => {}
             KeeperCommand::Run(work) => self.others.push(work),
             KeeperCommand::Settle { reply } => self.settling.push(reply),
         }
@@ -315,6 +316,7 @@ impl Keeper {
     /// Publishes the new state of an entry of the renewer: a lease or a session.
     fn publish(&mut self, key: RenewalKey, facts: LeaseFacts) {
         let Some(kept) = self.kept.get(&key) else { return self.publish_session(key, facts) };
+        let was_final = facts.is_final && kept.shared.facts().is_final;
         let loss = match facts.lost {
             None if kept.shared.publish(facts) => None,
             // The deadline that the holder knows has passed since the renewer was given the time.
@@ -328,7 +330,7 @@ impl Keeper {
             }
             tracing::warn!(resource = %kept.lease.resource, %loss, "a lock was lost");
             self.forget(kept.lock);
-        } else if facts.is_final {
+        } else if facts.is_final && !was_final {
             tracing::warn!(resource = %kept.lease.resource, "a lock is near the limit on holding it");
         }
     }

@@ -18,6 +18,7 @@ use kunci_process::Moment;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 /// What the answer to a begin or a keep says.
@@ -64,6 +65,8 @@ pub(crate) struct Session {
     pub(crate) cells: Weak<dyn AskOwner>,
     clock: LeaseClock,
     state: Mutex<SessionState>,
+    /// Notified when its facts change.
+    changed: Notify,
 }
 
 #[derive(Debug)]
@@ -105,7 +108,16 @@ impl Session {
             is_open: true,
             is_left: false,
         };
-        Self { key, proof, timing, over: CancellationToken::new(), cells, clock, state: Mutex::new(state) }
+        Self {
+            key,
+            proof,
+            timing,
+            over: CancellationToken::new(),
+            cells,
+            clock,
+            state: Mutex::new(state),
+            changed: Notify::new(),
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, SessionState> {
@@ -126,6 +138,31 @@ impl Session {
     pub(crate) fn publish(&self, facts: LeaseFacts, newest: Kept) {
         let mut state = self.state();
         (state.facts, state.newest) = (facts, newest);
+        drop(state);
+        self.changed.notify_waiters();
+    }
+
+    /// Whether its deadline has passed, and the keeper hasn't given it up.
+    pub(crate) fn is_past_deadline(&self) -> bool {
+        let facts = self.state().facts;
+        facts.lost.is_none() && self.clock.now() >= facts.deadline
+    }
+
+    /// Waits until it has a new deadline, or is given up.
+    pub(crate) async fn until_decided(&self) {
+        loop {
+            let changed = self.changed.notified();
+            if !self.is_past_deadline() {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    /// For a session without a lock: whether an acquire uses it, and no lease in it must expire.
+    pub(crate) fn has_only_requests(&self) -> bool {
+        let state = self.state();
+        state.uses > 0 && !state.is_left
     }
 
     /// Counts an acquire in the session, even if the session is lost.

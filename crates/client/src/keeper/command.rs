@@ -43,6 +43,8 @@ pub(crate) enum KeeperCommand {
     Forget {
         key: LockKey,
     },
+    /// Look at the clock, which may have leapt without ringing the alarm.
+    Wake,
     /// Finish work that outlives its caller, such as the cancellation of a request.
     Run(BoxFuture<'static, ()>),
     /// Reply when all work in the background is done, and the sessions that nothing uses are ended.

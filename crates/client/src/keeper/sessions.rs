@@ -2,13 +2,16 @@
 //!
 //! A session is one entry of the renewer. A lease in it gets an entry of its own only near the hold limit that its grant has
 //! named, because only a renewal of the lease itself finds out whether that limit was raised.
+//!
+//! A session's deadline is that of its locks. If it has only waiters then, it *lapses*: the keeps go on, because cluster time stands
+//! still in an outage, and the first one that is answered gives it a new deadline.
 
 mod requests;
 
 use super::{Keeper, LockKey, ManagedLease};
 use crate::keeper::grant::LeaseNames;
 use crate::keeper::published::StatePublisher;
-use crate::lease::renewer::{Granted, Renewal, RenewalKey, Renewer};
+use crate::lease::renewer::{Granted, LeaseTime, Renewal, RenewalKey, Renewer};
 use crate::lease::state::{Ending, LeaseFacts, Loss};
 use crate::links::Round;
 use crate::session::{Kept, Retirement, Session, SessionUse};
@@ -36,6 +39,8 @@ pub(super) struct ManagedSession {
     /// The newest keep that the renewer was given.
     newest: Kept,
     leases: BTreeMap<LockKey, SessionLease>,
+    /// Whether it is past its deadline. Its entry in the renewer then only schedules keeps, and that entry's state means nothing.
+    has_lapsed: bool,
 }
 
 pub(super) struct SessionLease {
@@ -72,7 +77,10 @@ impl Keeper {
     pub(super) fn keep_session(&mut self, session: Arc<Session>) {
         self.renewer.keep(session.key, &session.as_lease());
         let (_, newest) = session.current();
-        self.sessions.insert(session.key, ManagedSession { session, newest, leases: BTreeMap::new() });
+        self.sessions.insert(
+            session.key,
+            ManagedSession { session, newest, leases: BTreeMap::new(), has_lapsed: false },
+        );
     }
 
     pub(super) fn join(&mut self, join: Join) {
@@ -88,6 +96,11 @@ impl Keeper {
             SessionLease { lease, shared, grant, is_single: false, _session: session, _listens: listens };
         let follows = joined.follow(&managed.session, facts, &newest);
         managed.leases.insert(lock, joined);
+        if managed.has_lapsed {
+            // The lock was made just before the deadline.
+            let key = managed.session.key;
+            return self.lose_session(key, Loss::Deadline);
+        }
         if !follows {
             self.separate(lock);
         }
@@ -141,6 +154,9 @@ impl Keeper {
             if kept.time.sent_at >= managed.newest.time.sent_at {
                 managed.newest = kept;
             }
+            if managed.has_lapsed {
+                return self.revive(key);
+            }
             let missing =
                 listed.map(|(in_doubt, tokens)| managed.confirm(in_doubt, &tokens, kept.lost_count));
             missing.into_iter().flatten().for_each(|lock| self.end_lock(lock, Ending::Unknown));
@@ -159,15 +175,41 @@ impl Keeper {
 
     /// Gives a session's new state to all its locks.
     pub(super) fn publish_session(&mut self, key: RenewalKey, facts: LeaseFacts) {
-        if let Some(loss) = facts.lost {
-            return self.lose_session(key, loss);
+        let Some(ManagedSession { session, newest, leases, has_lapsed }) = self.sessions.get(&key) else {
+            return;
+        };
+        match facts.lost {
+            Some(Loss::Deadline) if leases.is_empty() && session.has_only_requests() => {
+                return self.lapse(key);
+            }
+            Some(loss) => return self.lose_session(key, loss),
+            None if *has_lapsed => return,
+            None => {}
         }
-        let Some(ManagedSession { session, newest, leases }) = self.sessions.get(&key) else { return };
         session.publish(facts, *newest);
         let others = leases.iter().filter(|(_, lease)| !lease.follow(session, facts, newest));
         for lock in others.map(|(lock, _)| *lock).collect::<Vec<_>>() {
             self.separate(lock);
         }
+    }
+
+    /// Goes on keeping a session whose deadline has passed, and which the renewer has therefore dropped.
+    fn lapse(&mut self, key: RenewalKey) {
+        let Some(managed) = self.sessions.get_mut(&key) else { return };
+        managed.has_lapsed = true;
+        let (timing, now) = (managed.session.timing, self.clock.now());
+        let schedule = LeaseTime { sent_at: now, remaining: timing.ttl, is_final: false, queue_length: 0 };
+        self.renewer.keep(key, &Granted::new(timing, schedule, 0));
+        self.renewer.renew_now(key, now);
+    }
+
+    /// Gives a lapsed session the deadline of its newest keep.
+    fn revive(&mut self, key: RenewalKey) {
+        let Some(managed) = self.sessions.get_mut(&key) else { return };
+        managed.has_lapsed = false;
+        self.renewer.forget(key);
+        let facts = self.renewer.keep(key, &Granted::new(managed.session.timing, managed.newest.time, 0));
+        self.publish_session(key, facts);
     }
 
     /// Handles a lease that can't follow its session. Near its hold limit, it is renewed singly from now on. If its
@@ -204,7 +246,7 @@ impl Keeper {
     /// Stops keeping a session, and makes all its locks lost.
     fn lose_session(&mut self, key: RenewalKey, loss: Loss) {
         self.renewer.forget(key);
-        let Some(ManagedSession { session, newest, leases }) = self.sessions.remove(&key) else { return };
+        let Some(ManagedSession { session, newest, leases, .. }) = self.sessions.remove(&key) else { return };
         session.publish(LeaseFacts { lost: Some(loss), ..session.current().0 }, newest);
         session.over.cancel();
         let locks = leases.len();

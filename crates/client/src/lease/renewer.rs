@@ -11,8 +11,8 @@
 //! 3. A lost lease stays lost. The renewer reports the loss once, and then no longer keeps the lease.
 //! 4. The renewer asks to be woken by each deadline, and then reports the loss, even if no server answers. A lease that isn't
 //!    final becomes uncertain at its deadline or earlier.
-//! 5. A final lease, which the hold limit lets no renewal extend, stays final and is not renewed.
-//! 6. Every other lease has exactly one renewal, which is planned, waits for room, or is under way. At most
+//! 5. A final lease, which the hold limit lets no renewal extend, stays final until a raised limit has moved its deadline.
+//! 6. Every lease has exactly one renewal, which is planned, waits for room, or is under way. At most
 //!    [`ON_THEIR_WAY_MAX`] renewals are under way.
 //! 7. After [`Renewer::take_due`] nothing is due, so its caller can sleep.
 //!
@@ -186,8 +186,13 @@ impl Renewer {
     pub(crate) fn end_pauses(&mut self, now: Moment) {
         let failed = self.leases.iter().filter(|(_, lease)| lease.has_failed()).map(|(key, _)| *key);
         for key in failed.collect::<Vec<_>>() {
-            self.change(key, None, |lease| lease.renew_by(now));
+            self.renew_now(key, now);
         }
+    }
+
+    /// Makes a lease's next renewal due.
+    pub(crate) fn renew_now(&mut self, key: RenewalKey, now: Moment) {
+        self.change(key, None, |lease| lease.renew_by(now));
     }
 
     /// Notes that the server reported the end of a lease, and returns the new facts if they have changed.

@@ -123,10 +123,10 @@ impl Loss {
 pub(crate) struct LeaseFacts {
     /// When it counts as lost.
     pub(crate) deadline: Moment,
-    /// When it becomes uncertain by time alone; `None` when no renewal is to come.
+    /// When it becomes uncertain by time alone; `None` for a final lease.
     pub(crate) doubt_at: Option<Moment>,
     pub(crate) failing: bool,
-    /// The total-hold limit is near: no renewal extends it any more.
+    /// The total-hold limit is near: no renewal extends it, unless the limit is raised.
     pub(crate) is_final: bool,
     /// Whether the deadline comes from that limit. Unless the lease is final, a renewal may still find the limit raised.
     pub(crate) ends_at_limit: bool,

@@ -114,6 +114,9 @@ pub(crate) fn acquire<'a>(
             let is_in_session = decided.session.is_some();
             let handed_out = match decided.session.take() {
                 Some(session) => {
+                    if session.is_past_deadline() {
+                        Box::pin(asking.wait_for_keep(&session, &decided.cell)).await;
+                    }
                     let lease = GrantedLease::read(wanted.locks.clone(), &grant)?;
                     let grant = grant.session().ok_or_else(Error::unexpected_response)?;
                     HeldLock::join(
@@ -253,6 +256,24 @@ impl<'a> AcquireLoop<'a> {
             }
             self.begin_anew(Error::refused(*problem)).await?;
         }
+    }
+
+    /// Gives a session that is past its deadline the rest of the caller's wait to get a new one, which its grant needs.
+    async fn wait_for_keep(&mut self, session: &Session, cell: &CellClient) {
+        self.asked_at = self.context.clock.now();
+        let retry = &self.context.retry;
+        let left = match self.wait_left() {
+            None | Some(Wait::Try) => return,
+            Some(Wait::UpTo(left)) => left,
+            Some(Wait::NoLimit) => Duration::MAX,
+        };
+        // If the keeper task is gone, the session is lost.
+        let _ = cell.orders.send(KeeperCommand::Wake);
+        let _ = timeout(
+            if retry.keeps_waiters { left } else { left.min(retry.timeout) },
+            session.until_decided(),
+        )
+        .await;
     }
 
     /// Whether the wait goes on although the first renewal of its grant has failed with this error.

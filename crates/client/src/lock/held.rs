@@ -259,7 +259,7 @@ impl HeldLock {
     }
 
     /// Whether a server has said that the policy's total hold limit is near: renewals no longer extend the lease, and the lock will be lost
-    /// after [`HeldLock::remaining`].
+    /// after [`HeldLock::remaining`]. If an operator raises the limit before the next renewal, this becomes false again.
     pub fn is_final(&self) -> bool {
         self.shared.facts().is_final
     }

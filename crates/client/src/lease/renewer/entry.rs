@@ -42,8 +42,7 @@ impl Lease {
 
     /// When to send the next renewal.
     pub(super) fn renew_at(&self) -> Option<Moment> {
-        let has_more = !self.is_on_its_way && !self.facts.is_final;
-        has_more.then_some(self.renew_at)
+        (!self.is_on_its_way).then_some(self.renew_at)
     }
 
     /// When the state changes by time alone.
@@ -72,7 +71,6 @@ impl Lease {
     }
 
     pub(super) fn mark_sent(&mut self) {
-        assert!(!self.facts.is_final, "invariant 5: a final lease is renewed");
         assert!(!self.is_on_its_way, "invariant 6: a lease has two renewals under way");
         self.is_on_its_way = true;
     }
@@ -103,14 +101,16 @@ impl Lease {
         // The next connection is tried at once. There is a pause when all have failed.
         let pauses = is_round || matches!(failure, Failure::Refused { .. });
         self.renew_at = if pauses { now.plus(self.timing.retry_after()) } else { now };
-        self.facts.failing |= is_round;
+        self.facts.failing |= is_round && !self.facts.is_final;
     }
 
     fn extend(&mut self, time: LeaseTime) {
         let LeaseTime { sent_at, remaining, is_final, queue_length } = time;
         // The server never shortens a lease, so the later of two deadlines is right.
-        self.facts.deadline = self.facts.deadline.max(deadline(self.timing, sent_at, remaining));
-        self.facts.is_final |= is_final;
+        let later = self.facts.deadline.max(deadline(self.timing, sent_at, remaining));
+        // An older answer that comes late doesn't move the deadline, and says nothing of a raised limit.
+        self.facts.is_final = is_final || (self.facts.is_final && later == self.facts.deadline);
+        self.facts.deadline = later;
         self.facts.ends_at_limit = self.facts.is_final;
         self.facts.queue_length = queue_length;
         self.facts.failing = false;

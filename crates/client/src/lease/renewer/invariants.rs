@@ -46,7 +46,10 @@ pub(super) fn check_change(key: RenewalKey, before: &Lease, after: &Lease, renew
         }
         _ => assert_eq!(new, old, "invariant 2: the deadline of {key:?} moved without a renewal"),
     }
-    assert!(after.facts.is_final || !before.facts.is_final, "invariant 5: {key:?} is no longer final");
+    assert!(
+        after.facts.is_final || !before.facts.is_final || new > old,
+        "invariant 5: {key:?} is no longer final"
+    );
 }
 
 /// Checks a lease that the renewer goes on keeping.
@@ -65,9 +68,8 @@ impl Renewer {
     pub(super) fn check_schedule(&self, now: Moment) {
         let (leases, under_way) = (self.leases.len(), self.on_their_way);
         assert_eq!(self.turns.len(), leases, "invariant 4: each lease has one time at which to look at it");
-        // A final lease has no renewal, so there may be fewer renewals than leases.
         let renewals = self.renewals.len() + self.ready.len() + under_way;
-        assert!(renewals <= leases, "invariant 6: {leases} leases have {renewals} renewals");
+        assert_eq!(renewals, leases, "invariant 6: {leases} leases have {renewals} renewals");
         assert!(under_way <= ON_THEIR_WAY_MAX, "invariant 6: {under_way} renewals are under way");
         let wake_at = self.wake_at();
         assert!(wake_at.is_none_or(|at| at > now), "invariant 7: {wake_at:?} is still due at {now:?}");
