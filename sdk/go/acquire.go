@@ -111,14 +111,16 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 			// Another cell may repeat a grant of this session, whose end would then release the caller's lock.
 			asked.keeper.forbidEnd(s)
 		}
-		asked.keeper.leave(sent.session)
 		if final != nil {
+			asked.keeper.leave(sent.session)
 			if len(open) > 0 && (isOutage(final) || final.Code == "" && final.Kind != ErrLeaseEnded) {
 				final.Certainty = Unknown
 			}
 			return nil, final
 		}
+		// The request may still wait in its session during the pause.
 		sleep(ctx, pause)
+		asked.keeper.leave(sent.session)
 		// A free resource is granted however short the wait is, so the request is still sent.
 		if rest = p; !rest.spend(time.Since(began)) {
 			rest.Wait = time.Millisecond
@@ -209,7 +211,7 @@ func (p *plan) cancel() *wire.Request {
 
 func (c *cell) handOut(ctx context.Context, p *plan, reply links.Reply, waitEndsAt time.Time) (_ *Lock, err *Error) {
 	if p.session != nil {
-		return c.handOutInSession(ctx, p, reply)
+		return c.handOutInSession(ctx, p, reply, waitEndsAt)
 	}
 	if !reply.IsUsableGrant() {
 		return nil, refused(reply.Answer)
@@ -243,10 +245,7 @@ func (c *cell) renewFirst(ctx context.Context, l *Lock, waitEndsAt time.Time) (r
 		case renewer.Failed:
 			waitsOn := outage != nil && time.Now().Before(waitEndsAt)
 			if !waitsOn && time.Now().After(giveUpAt) && ctx.Err() == nil {
-				return renewer.Renewed{}, &Error{
-					Kind: ErrUnreachable, Certainty: Unknown, Retry: RetryAnytime,
-					detail: "the lock was granted, and no server has answered since",
-				}
+				return renewer.Renewed{}, unconfirmedGrant()
 			}
 			if result.Refused || tries%result.Connections == 0 {
 				round.Pause(l.timing.RetryAfter())

@@ -63,8 +63,9 @@ type Config struct {
 	// refuses the token, so the token can be replaced while locks are held.
 	AccessTokenFile string
 
-	// Logger gets a warning when a release or a cancel fails, a hook panics, or an election goes on after an error. It
-	// also gets the skips of RunOnce, at the level Info. Without it, only the warnings go to slog.Default().
+	// Logger gets a warning when a release or a cancel fails, a lock becomes final, a hook panics, or an election goes
+	// on after an error. It also gets the skips of RunOnce, at the level Info. Without it, only the warnings go to
+	// slog.Default().
 	Logger *slog.Logger
 
 	// Clock is for tests, and package kuncitest sets it. The default is SystemClock.
@@ -96,6 +97,9 @@ func checkRetryTimeout(d time.Duration) error {
 // Sessions sets whether locks belong to sessions. The client then begins one session for each [TTL] and [RenewEvery]
 // in use, and one request renews all its locks. They become uncertain together, and are lost together when the
 // session ends. The default is true if the process runs under `kunci guard`, and otherwise false.
+//
+// A waiter keeps its place through an outage that outlasts the TTL, unless its session has a lock that the program
+// hasn't released.
 //
 // Some locks are still renewed singly: those with a [RequestID], and adopted ones.
 func Sessions(on bool) ClientOption { return func(o *clientOptions) { o.sessions = on } }

@@ -178,6 +178,13 @@ func sessionLost(reason Reason) *Error {
 	return err
 }
 
+func unconfirmedGrant() *Error {
+	return &Error{
+		Kind: ErrUnreachable, Certainty: Unknown, Retry: RetryAnytime,
+		detail: "the lock was granted, and no server has answered since",
+	}
+}
+
 func bestEffort(certainty Certainty) *Error {
 	return &Error{
 		Kind: ErrRefused, Code: links.BestEffortRefusal.Code, Certainty: certainty, Retry: RetryNever,

@@ -71,16 +71,21 @@ func (k *keeper) keep(l *Lock, grant renewer.Renewed) {
 }
 
 // giveUp ends the lock for its release or transfer. It returns the loss if that came first. Otherwise the caller
-// leaves the lock's session afterwards, so that the session's end doesn't overtake the request.
+// calls released afterwards, so that the end of the lock's session doesn't overtake the request.
 func (k *keeper) giveUp(l *Lock, reason Reason) *Error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.refresh(&l.facts)
+	if s := l.session; s != nil && !l.letGo {
+		k.refresh(&s.facts)
+		s.unreleased--
+	}
+	l.letGo = true
 	if loss := l.loss(); loss != nil {
 		return loss
 	}
 	if l.givenUp = true; l.session != nil {
-		l.session.calls++
+		l.session.releases++
 	}
 	k.end(l, string(reason))
 	return nil
@@ -231,10 +236,8 @@ func (k *keeper) runDue(now time.Duration) {
 	for _, key := range due {
 		if l := k.locks[key]; l != nil {
 			k.startRenewal(l.context(), l, l.request(wire.Renew), l.timing)
-		} else if s := k.sessions[key]; s.isUnused() && now-s.usedAt >= s.timing.TTL {
-			k.endSession(s)
-		} else {
-			k.startRenewal(s.ctx, s, s.request(wire.Keep), s.timing)
+		} else if s := k.sessions[key]; s != nil { // a due lock may just have been lost with its session
+			k.keepOrEnd(s, now)
 		}
 	}
 	k.stopTimer()

@@ -5,6 +5,7 @@ package kunci
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,6 +40,7 @@ type Lock struct {
 	// The keeper's mutex guards the rest.
 	facts     renewer.Facts
 	givenUp   bool   // Release or Transfer came before any loss
+	letGo     bool   // Release or Transfer was called, before or after a loss
 	sameToken *Lock  // the next in the keeper's list for this token
 	place     int    // its index among the session's locks
 	lostCount uint64 // the session's count at which the lease was last known to be current
@@ -163,11 +165,13 @@ func (l *Lock) Changed() <-chan struct{} {
 	return l.changed
 }
 
-// IsFinal reports whether the lease has had its last renewal, because the policy's maximum hold time is near. The lock
-// will be lost after [Lock.Remaining].
+// IsFinal reports whether renewals no longer extend the lease, because the policy's maximum hold time is near. The lock
+// will be lost after [Lock.Remaining], unless an operator raises that limit. The client goes on renewing a final lock,
+// which is no longer final once a renewal has found the raised limit.
 func (l *Lock) IsFinal() bool { return l.look().final }
 
-// Final returns a channel that is closed when [Lock.IsFinal] becomes true.
+// Final returns a channel that is closed when [Lock.IsFinal] becomes true. If the lock stops being final, call Final
+// again for a new channel.
 func (l *Lock) Final() <-chan struct{} {
 	l.cell.keeper.mu.Lock()
 	defer l.cell.keeper.mu.Unlock()
@@ -241,8 +245,16 @@ func (l *Lock) addCancel(cancel context.CancelCauseFunc) {
 
 // update takes new facts from the keeper.
 func (l *Lock) update(facts renewer.Facts) {
-	if l.final != nil && facts.Final && !l.facts.Final {
-		close(l.final)
+	if facts.Final && !l.facts.Final {
+		// The logger is code of the program, so it must not run under the keeper's mutex.
+		l.cell.life.background(func() {
+			l.cell.log(slog.LevelWarn, "a lock is near the policy's limit on holding it", "resource", l.resource)
+		})
+		if l.final != nil {
+			close(l.final)
+		}
+	} else if l.facts.Final && !facts.Final {
+		l.final = nil
 	}
 	if l.changed != nil && (facts.Loss != "" || facts.Failing != l.facts.Failing) {
 		close(l.changed)

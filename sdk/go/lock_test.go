@@ -4,6 +4,8 @@ package kunci_test
 
 import (
 	"context"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,6 +69,34 @@ func TestAFinalRenewalIsPushed(t *testing.T) {
 	equal(t, lock.IsFinal(), true)
 	eventually(t, "the other lock is final", askedLate.IsFinal)
 	receive(t, askedLate.Final())
+}
+
+func TestALockSignalsAndWarnsOnceEachTimeThatItBecomesFinal(t *testing.T) {
+	t.Parallel()
+	final := script{"N": "N N KEY ttl_ms=3600000 final=true TAG\n"}
+	node := startNode(t, final)
+	var log strings.Builder // the handler's mutex guards it
+	client := node.client(kunci.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	lock := acquire(t, client, "r", kunci.RenewEvery(time.Second))
+	first := lock.Final()
+	for renewals := 1; renewals <= 3; renewals++ {
+		node.clock.leap(time.Second)
+		node.await("N", renewals)
+	}
+	receive(t, first)
+
+	node.follow(script{"N": "N N KEY ttl_ms=3600000 TAG\n"})
+	node.clock.leap(time.Second)
+	eventually(t, "the raised limit reaches the lock", func() bool { return !lock.IsFinal() })
+	second := lock.Final()
+	equal(t, second == first, false)
+
+	node.follow(final)
+	node.clock.leap(time.Second)
+	receive(t, second)
+	client.Close() // waits for the warnings
+	equal(t, strings.Count(log.String(), "limit on holding"), 2)
+	equal(t, lock.Release(), nil)
 }
 
 func TestACallbackThatBlocksDelaysNoRenewal(t *testing.T) {

@@ -60,7 +60,7 @@ func (l *Lock) giveUp(reason Reason, release *wire.Request, tell func() *Error) 
 	}
 	loss := c.keeper.giveUp(l, reason)
 	if loss == nil {
-		defer c.keeper.leave(l.session)
+		defer c.keeper.released(l.session)
 		return tell()
 	}
 	if loss.Certainty == Unknown {

@@ -36,8 +36,15 @@ type session struct {
 	facts  renewer.Facts
 	newest keepAnswer // the one that gave the deadline
 	locks  []*Lock
-	calls  int           // acquires, releases and transfers under way
 	usedAt time.Duration // when a lock or a call last left
+
+	acquires   int // under way
+	releases   int // releases and transfers under way
+	unreleased int // locks, even lost ones, that the program has neither released nor transferred
+
+	// lapse is set while the session is kept past its deadline, and is closed when a keep is answered or the session is
+	// over. In that time the session has no lock, and its facts only schedule the keeps.
+	lapse chan struct{}
 
 	// mustExpire says that an end could release a lease whose work still runs, and skip its lock-delay. That is a lease
 	// whose lock was lost near its hold limit, or one that has moved and that the caller has got from another cell.
@@ -117,18 +124,28 @@ func (k *keeper) enter(timing renewer.Timing) (*session, *Error) {
 			k.begin(ctx, s)
 		}()
 	}
-	s.calls++
+	s.acquires++
 	return s, nil
 }
 
-// leave ends a call in a session. It does nothing if s is nil.
+// leave ends an acquire in a session. It does nothing if s is nil.
 func (k *keeper) leave(s *session) {
-	if s == nil {
-		return
+	if s != nil {
+		k.endCall(s, &s.acquires)
 	}
+}
+
+// released ends a release or a transfer in a session. It does nothing if s is nil.
+func (k *keeper) released(s *session) {
+	if s != nil {
+		k.endCall(s, &s.releases)
+	}
+}
+
+func (k *keeper) endCall(s *session, count *int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	s.calls--
+	*count--
 	s.usedAt = k.cell.clock.Now()
 }
 
@@ -182,8 +199,9 @@ func (c *cell) askForSession(ctx context.Context, ttl time.Duration) (*wire.Sess
 	}
 }
 
-// handOutInSession needs no renewal, however long the wait was, because the lock has the session's deadline.
-func (c *cell) handOutInSession(ctx context.Context, p *plan, reply links.Reply) (*Lock, *Error) {
+// handOutInSession gives the lock the session's deadline. However long the wait was, it needs no renewal unless that
+// deadline has passed.
+func (c *cell) handOutInSession(ctx context.Context, p *plan, reply links.Reply, waitEndsAt time.Time) (*Lock, *Error) {
 	if reply.EndsSession() {
 		c.keeper.lose(p.session, reply.Ending())
 	}
@@ -192,11 +210,38 @@ func (c *cell) handOutInSession(ctx context.Context, p *plan, reply links.Reply)
 	}
 	l := c.newLock(p, reply.LeaseID, reply.Token, reply.Epoch)
 	l.values, l.lostCount, l.endAge = ctx, reply.LostCount, reply.EndAge
-	if err := c.keeper.keepInSession(l, reply.SentAt); err != nil {
-		c.releaseInBackground(*l.request(wire.Release), l.session)
-		return nil, err
+	patience := max(min(l.timing.TTL, c.retryTimeout), l.timing.AnswerWithin)
+	giveUpAt := time.Now().Add(max(patience, time.Until(waitEndsAt)))
+	for {
+		lapse, err := c.keeper.keepInSession(l, reply.SentAt)
+		if err != nil {
+			c.releaseInBackground(*l.request(wire.Release), l.session)
+			return nil, err
+		} else if lapse == nil {
+			return l, nil
+		} else if err := c.awaitKeep(ctx, l, lapse, giveUpAt); err != nil {
+			return nil, err
+		}
 	}
-	return l, nil
+}
+
+// awaitKeep holds a grant back until the lapse of its session is over.
+func (c *cell) awaitKeep(ctx context.Context, l *Lock, lapse <-chan struct{}, giveUpAt time.Time) *Error {
+	timer := time.NewTimer(time.Until(giveUpAt))
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return interrupted(ctx, Unknown)
+	case <-timer.C:
+		return unconfirmedGrant()
+	case <-lapse:
+	}
+	if l.session.ctx.Err() != nil {
+		return nil // keepInSession reports the loss
+	}
+	// The lease may have ended meanwhile, and a keep confirms only the locks that the session already has.
+	_, err := c.renewFirst(ctx, l, giveUpAt)
+	return err
 }
 
 // during runs f in the background and reports true, unless the session is over. f has to return when s.ctx ends.
@@ -229,7 +274,19 @@ func (k *keeper) endUnusedSessions() (answers []<-chan struct{}) {
 
 // The callers of the following methods hold the keeper's mutex.
 
-func (s *session) isUnused() bool { return len(s.locks) == 0 && s.calls == 0 }
+func (s *session) isUnused() bool { return len(s.locks) == 0 && s.acquires == 0 && s.releases == 0 }
+
+// keepOrEnd sends a keep that is due, unless the session isn't needed any more.
+func (k *keeper) keepOrEnd(s *session, now time.Duration) {
+	switch {
+	case s.lapse != nil && s.acquires == 0:
+		k.publish(k.renewer.End(s.key, string(ReasonDeadline)))
+	case s.isUnused() && now-s.usedAt >= s.timing.TTL:
+		k.endSession(s)
+	default:
+		k.startRenewal(s.ctx, s, s.request(wire.Keep), s.timing)
+	}
+}
 
 // endSession stops keeping a session, and tries once to tell the cluster. The channel is closed after that try.
 func (k *keeper) endSession(s *session) <-chan struct{} {

@@ -23,22 +23,27 @@ func keepAnswerOf(reply links.Reply) keepAnswer {
 
 func (a keepAnswer) until() time.Duration { return a.SentAt + a.Remaining }
 
-// keepInSession adds a lock to its session. It fails if the session is lost.
-func (k *keeper) keepInSession(l *Lock, askedAt time.Duration) *Error {
+// keepInSession adds a lock to its session. It fails if the session is lost. If the session is kept past its deadline,
+// it adds nothing and returns the session's lapse.
+func (k *keeper) keepInSession(l *Lock, askedAt time.Duration) (lapse <-chan struct{}, _ *Error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s := l.session
 	now := k.refresh(&s.facts)
 	if s.facts.Loss != "" {
-		return sessionLost(Reason(s.facts.Loss))
+		return nil, sessionLost(Reason(s.facts.Loss))
 	}
+	if s.lapse != nil {
+		return s.lapse, nil
+	}
+	s.unreleased++
 	l.place, s.locks = len(s.locks), append(s.locks, l)
 	if k.checkHoldLimit(l); l.key == 0 {
 		l.update(s.facts)
 	}
 	k.add(l, askedAt)
 	k.setTimer(now)
-	return nil
+	return nil, nil
 }
 
 // lose takes a node's word that a session has ended.
@@ -59,6 +64,10 @@ func (s *session) tell(told toldFunc, reply links.Reply, err error) {
 		s.newest = keepAnswerOf(reply)
 		for _, l := range s.locks {
 			k.checkHoldLimit(l)
+		}
+		if s.lapse != nil {
+			k.restart(s, s.newest.Renewed)
+			s.endLapse()
 		}
 	}
 	k.publish(told(s.key, result, now))
@@ -141,6 +150,12 @@ func (k *keeper) checkHoldLimit(l *Lock) {
 }
 
 func (k *keeper) updateSession(s *session, facts renewer.Facts) {
+	// Cluster time stands still in an outage, so the cluster may still have the session and its waiters. But a lock that
+	// the program hasn't released would never expire if its session were kept.
+	if Reason(facts.Loss) == ReasonDeadline && s.acquires > 0 && s.unreleased == 0 {
+		k.beginLapse(s)
+		return
+	}
 	s.facts = facts
 	// Removing a lock moves the last one to its place, so this goes backwards.
 	for i := len(s.locks) - 1; i >= 0; i-- {
@@ -152,9 +167,32 @@ func (k *keeper) updateSession(s *session, facts renewer.Facts) {
 	}
 	if facts.Loss != "" {
 		s.cancel()
+		s.endLapse()
 		delete(k.sessions, s.key)
 		delete(k.byTiming, s.timing)
 	}
+}
+
+// beginLapse goes on keeping a session whose deadline has passed.
+func (k *keeper) beginLapse(s *session) {
+	if s.lapse == nil {
+		s.lapse = make(chan struct{})
+	}
+	// No server has given this time, and no lock gets it. It makes a keep due at once.
+	k.restart(s, renewer.Renewed{SentAt: k.cell.clock.Now() - s.timing.RenewEvery, Remaining: s.timing.TTL})
+}
+
+func (s *session) endLapse() {
+	if s.lapse != nil {
+		close(s.lapse)
+		s.lapse = nil
+	}
+}
+
+// restart replaces the session's entry in the renewer. The key stays, so that the keeps under way still count.
+func (k *keeper) restart(s *session, from renewer.Renewed) {
+	k.renewer.Forget(s.key)
+	s.facts = k.renewer.Keep(s.key, s.timing, from, 0)
 }
 
 func (s *session) remove(l *Lock) {

@@ -14,7 +14,7 @@ type Result interface{ result() }
 type Renewed struct {
 	SentAt    time.Duration // read before the request was sent
 	Remaining time.Duration
-	Final     bool // no later renewal extends the lease
+	Final     bool // no later renewal extends the lease, unless the hold limit is raised
 	AtLimit   bool // of a grant: it ends at the hold limit, unless a renewal, which is due at once, finds a later one
 }
 
@@ -36,7 +36,7 @@ type Facts struct {
 	Deadline time.Duration // when the lease counts as lost
 	DoubtAt  time.Duration // when it becomes uncertain by time alone, unless it is Final
 	Failing  bool          // renewals don't get through
-	Final    bool          // no renewal extends it any more
+	Final    bool          // no renewal extends it any more, unless the hold limit is raised
 	AtLimit  bool          // Deadline is the hold limit, which may have been raised
 	Loss     string        // why it is lost; empty while it isn't
 }
@@ -72,9 +72,10 @@ type lease struct {
 	timing     Timing
 	renewEvery time.Duration // with the jitter
 	renewAt    time.Duration
-	underWay   bool // a renewal is
-	failures   int  // in a row
-	doubted    bool // DoubtAt has passed, and was reported
+	newestAt   time.Duration // when the newest of the answered renewals was sent
+	underWay   bool          // a renewal is
+	failures   int           // in a row
+	doubted    bool          // DoubtAt has passed, and was reported
 
 	renewal, turn entry // its places in the two schedules
 }
@@ -124,9 +125,13 @@ func (l *lease) answered(result Result, now time.Duration) {
 
 func (l *lease) renewed(r Renewed) {
 	// Answers may overtake each other, and the server never shortens a lease: the later times hold.
-	l.Deadline = max(l.Deadline, l.timing.deadline(r))
+	if deadline := l.timing.deadline(r); deadline > l.Deadline {
+		l.Deadline, l.Final = deadline, r.Final
+	} else if r.Final && r.SentAt >= l.newestAt {
+		l.Final = true
+	}
 	l.renewAt = max(l.renewAt, r.SentAt+l.renewEvery)
-	l.Final, l.AtLimit = l.Final || r.Final, false
+	l.newestAt, l.AtLimit = max(l.newestAt, r.SentAt), false
 	if !l.Final {
 		l.DoubtAt = max(l.DoubtAt, min(r.SentAt+l.timing.DoubtAfter(), l.Deadline))
 	}
@@ -136,7 +141,7 @@ func (l *lease) renewed(r Renewed) {
 func (l *lease) failed(f Failed, now time.Duration) {
 	l.failures++
 	everywhere := l.failures%max(f.Connections, 1) == 0
-	l.Failing = l.Failing || everywhere
+	l.Failing = l.Failing || everywhere && !l.Final
 	l.renewAt = now
 	if everywhere || f.Refused {
 		l.renewAt += l.timing.RetryAfter()

@@ -157,7 +157,7 @@ func (r *Renewer) change(key Key, apply func(*lease)) []Change {
 
 func (r *Renewer) reschedule(l *lease) {
 	r.turns.set(&l.turn, l.turnsAt())
-	if l.underWay || l.Final {
+	if l.underWay {
 		r.renewals.remove(&l.renewal)
 	} else {
 		r.renewals.set(&l.renewal, l.renewAt)
