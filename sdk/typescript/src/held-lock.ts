@@ -89,8 +89,9 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Whether the lease has had its last renewal, because the policy's maximum hold time is near. The lock will be lost
-   * after {@link remainingMs}.
+   * Whether renewals no longer extend the lease, because the policy's maximum hold time is near. The lock will be lost
+   * after {@link remainingMs}, unless an operator raises that limit before the next renewal. Then this is false again.
+   * Each time that it becomes true, the library emits a process warning.
    */
   get isFinal(): boolean {
     return this.#holding.read().isFinal;
@@ -126,9 +127,16 @@ export class HeldLock implements AsyncDisposable {
     return this.#lost;
   }
 
-  /** Resolves with `true` as soon as {@link isFinal} is true, or with `false` if the lock ends before that. */
+  /**
+   * Resolves with `true` as soon as {@link isFinal} is true, or with `false` if the lock ends before that. After a
+   * raised limit, a new call waits until the lock is final again.
+   */
   final(): Promise<boolean> {
-    this.#final ??= this.#holding.until(({ isFinal, loss }) => (isFinal || loss ? isFinal : undefined));
+    this.#final ??= this.#holding
+      .until(({ isFinal, loss }) => (isFinal || loss ? isFinal : undefined))
+      .finally(() => {
+        this.#final = undefined;
+      });
     return this.#final;
   }
 

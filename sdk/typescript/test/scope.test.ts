@@ -100,6 +100,31 @@ for (const renewOn of ENGINES) {
     assert.equal(await stateAfter(() => clock.leap(20_000)), "lost");
     assert.deepEqual([await lock.lost(), (await states.next()).done], ["hold_limit", true]);
   });
+
+  test(`a lock warns once each time that it becomes final, and final() waits anew (${renewOn})`, async (t) => {
+    const warnings = t.mock.method(process, "emitWarning", () => {});
+    let fields = "ttl_ms=300000 final=true";
+    const node = await fakeNode(t, { N: ({ answer }) => answer("N", fields) });
+    const clock = new TestClock();
+    clock.freeze();
+    const lock = await (await node.client({ clock, renewOn })).acquire("limited", { ttlMs: 600_000, renewEveryMs: 50 });
+    const renewUntil = (condition: () => boolean) =>
+      until(() => {
+        clock.leap(50);
+        return condition();
+      });
+    const count = () => warnings.mock.calls.filter((call) => /limited is near/.test(String(call.arguments[0]))).length;
+
+    await renewUntil(() => node.heard("N").length > 3);
+    assert.equal(await lock.final(), true);
+    fields = "ttl_ms=600000";
+    await renewUntil(() => !lock.isFinal);
+    const final = lock.final();
+    assert.equal(await Promise.race([final, node.client().then(() => "pending")]), "pending");
+    fields = "ttl_ms=300000 final=true";
+    await renewUntil(() => count() >= 2);
+    assert.deepEqual([await final, count()], [true, 2]);
+  });
 }
 
 test("after a pause, asking a lock for its signal finds the loss", async (t) => {

@@ -33,6 +33,8 @@ export class Acquisition {
   readonly #cancellation: Cancellation;
   /** The cells that may have the current request, and what each was sent. */
   readonly #inDoubt = new Map<Cell, AcquireRequest>();
+  /** The sessions that are kept for the current request, also between its tries. */
+  readonly #sessions = new Set<Session>();
   #hasLostSession = false;
   /** Whether this wait may have been in a queue, under any of its request ids. */
   #hasQueued = false;
@@ -95,6 +97,8 @@ export class Acquisition {
       // No cancel is sent before this, because a redirect may lead back to a cell with the same request id.
       for (const [cell, sent] of this.#inDoubt) cell.takeBack(this.#spec, sent);
       this.#inDoubt.clear();
+      for (const session of this.#sessions) session.leave(this);
+      this.#sessions.clear();
     }
   }
 
@@ -160,8 +164,11 @@ export class Acquisition {
       this.#hasLostSession = session.kind === "lease_ended";
       return session;
     }
-    const result = await session.during(() => this.#ask(cell, { ...rest, session: session.proof }, session));
+    session.enter(this);
+    this.#sessions.add(session);
+    const result = await this.#ask(cell, { ...rest, session: session.proof }, session);
     this.#hasLostSession = session.loss !== undefined;
+    if (result instanceof NotHere) session.leave(this);
     return result;
   }
 
@@ -200,7 +207,7 @@ export class Acquisition {
       }
       if (outcome.type !== "granted") throw wrongAnswer();
       this.#hasQueued = true;
-      const lease = session ? this.#join(cell, outcome, session) : await this.#keep(cell, outcome, sentAt);
+      const lease = await (session ? this.#join(cell, outcome, session) : this.#keep(cell, outcome, sentAt));
       isKeptOrReleased = session !== undefined || !(lease instanceof KunciError);
       return lease;
     } catch (error) {
@@ -223,10 +230,14 @@ export class Acquisition {
     return term instanceof KunciError ? term : cell.leases.keep(this.#spec, grant, term);
   }
 
-  /** Gives the lease the deadline of its session, or releases it if that has passed. */
-  #join(cell: Cell, grant: Grant, session: Session): KeptLease | KunciError {
+  /** Gives the lease the deadline of its session, or releases it if the session is over. */
+  async #join(cell: Cell, grant: Grant, session: Session): Promise<KeptLease | KunciError> {
     const { leases, links } = cell;
     if (!grant.inSession) throw wrongAnswer();
+    if (session.isOverdue) {
+      const term = await this.#renewAtOnce(cell, grant, session);
+      if (term instanceof KunciError && !session.loss) return term;
+    }
     const lease = leases.join(this.#spec, { ...grant, ...grant.inSession }, session);
     const loss = lossAt(lease.facts, links.clock.now());
     if (!loss) return lease;
@@ -240,24 +251,34 @@ export class Acquisition {
     return this.#cells.home.links.clock.now() - sentAt <= marginMs && remainingMs >= ttlMs / 2;
   }
 
-  /** Gives the lease its full time and an exact deadline, or returns how it has ended. */
-  async #renewAtOnce(cell: Cell, { leaseId }: GrantNames): Promise<Term | KunciError> {
+  /**
+   * Gives the lease its full time and an exact deadline, or returns how it has ended. In an overdue session, only a
+   * renewal after the keep that sets a new deadline counts, because that keep doesn't show that the lease still exists.
+   */
+  async #renewAtOnce(cell: Cell, { leaseId }: GrantNames, session?: Session): Promise<Term | KunciError> {
     const { links, settings } = cell;
     const { resource, timing } = this.#spec;
     const giveUpAt = steadyNow() + Math.min(timing.ttlMs, settings.retryTimeoutMs);
     const round = new Round(links, { op: "N", resource, leaseId }, timing.answerWithinMs);
     try {
       for (let failures = 0; ; round.beginAnew()) {
+        // A renewal would keep the whole session.
+        if (session?.loss) return leaseEnded(session.loss);
+        const wasOverdue = session?.isOverdue;
         const renewal = renewalOf(await round.attempt(this.#cancellation), links.count);
         if (renewal.type === "ended") return leaseEnded(renewal.how);
         // After a pause of the process, even this answer may be too old.
-        if (renewal.type === "renewed" && links.clock.now() < deadlineOf(renewal, timing)) return renewal;
+        const isFresh = renewal.type === "renewed" && links.clock.now() < deadlineOf(renewal, timing);
+        if (isFresh && !session?.isOverdue) {
+          if (wasOverdue) continue;
+          return renewal;
+        }
         if (links.clock.now() < this.#outlastsUntil) links.hurry();
         else if (steadyNow() >= giveUpAt) {
           const message = "the lock was granted, and no server has answered since";
           throw new KunciError(message, { kind: "unreachable", certainty: "unknown", retry: "anytime" });
         }
-        if (renewal.type === "refused" || ++failures % links.count === 0) {
+        if (isFresh || renewal.type === "refused" || ++failures % links.count === 0) {
           await round.pause(timing.retryAfterMs, this.#cancellation);
         }
       }

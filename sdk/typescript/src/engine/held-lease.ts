@@ -1,5 +1,6 @@
 // One lease of a client. It is renewed by itself, or it has the facts of its session.
 
+import { warn } from "../errors.js";
 import type { Renewal, Term } from "../lease/lease.js";
 import type { LeaseFacts, Loss } from "../lease/state.js";
 import type { Timing } from "../lease/timing.js";
@@ -39,6 +40,7 @@ export class HeldLease implements KeptLease, Renewable {
     } else {
       this.queueLength = start.queueLength ?? 0;
       this.#facts = context.keeper.keep(this, start);
+      if (start.isFinal) this.#warnOfLimit();
     }
   }
 
@@ -64,6 +66,7 @@ export class HeldLease implements KeptLease, Renewable {
   }
 
   note(facts: LeaseFacts): void {
+    if (facts.isFinal && !this.#facts.isFinal) this.#warnOfLimit();
     this.#facts = facts;
     this.follows = undefined;
     if (facts.lost === "deadline" || facts.lost === "hold_limit") this.#context.forget(this.key);
@@ -78,5 +81,9 @@ export class HeldLease implements KeptLease, Renewable {
   /** Gives a lease in a session its own deadline and renewals. Only their answers tell of a raised hold limit. */
   renewSingly(term: Term): void {
     this.note(this.#context.keeper.keep(this, { ...term, isAtLimit: true }));
+  }
+
+  #warnOfLimit(): void {
+    warn(`the lock on ${this.names.resource} is near the policy's limit on holding it`);
   }
 }

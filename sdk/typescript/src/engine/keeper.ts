@@ -23,6 +23,7 @@ export interface Renewable {
   readonly key: number;
   readonly timing: Timing;
   readonly renewal: LeaderRequest;
+  readonly outlivesDeadline?: Granted["outlivesDeadline"];
   /** The keeper calls this before each renewal, and sends none after `true`. */
   endIfIdle?(): boolean;
   /** Returns what a try to renew means. */
@@ -58,9 +59,17 @@ export class Keeper {
     kept: Renewable,
     { sentAt, remainingMs, isFinal, isAtLimit = false }: Omit<Granted, "timing" | "jitter">,
   ): LeaseFacts {
-    const { key, timing } = kept;
+    const { key, timing, outlivesDeadline } = kept;
     const jitter = Math.random() * 1_000;
-    const facts = this.#renewer.keep(key, { sentAt, remainingMs, isFinal, timing, jitter, isAtLimit });
+    const facts = this.#renewer.keep(key, {
+      sentAt,
+      remainingMs,
+      isFinal,
+      timing,
+      jitter,
+      isAtLimit,
+      outlivesDeadline,
+    });
     this.#kept.set(key, kept);
     this.#setTimer();
     return facts;

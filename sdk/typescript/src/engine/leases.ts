@@ -51,7 +51,7 @@ export class Leases implements LeaseContext {
   forget(key: number): void {
     const lease = this.#byKey.get(key);
     if (lease?.follows) lease.follows.lose("deadline");
-    else if (lease && !lease.facts.isFinal) lease.session?.releaseLater(lease);
+    else lease?.session?.releaseLater(lease);
     this.remove(key);
   }
 

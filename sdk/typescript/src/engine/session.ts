@@ -50,7 +50,10 @@ export class Session implements Renewable, SessionFacts {
   readonly #members = new Map<HeldLease, Member>();
   /** The begin or keep from which the deadline is counted. */
   #term: SessionTerm;
-  #acquireCount = 0;
+  /** The acquires that may have a request in it, or whose grant is being confirmed. */
+  readonly #acquires = new Set<object>();
+  /** How many locks are lost, although the server may still have their leases. */
+  #unreleasedCount = 0;
   #mustExpire = false;
   #usedAt: number;
 
@@ -67,24 +70,33 @@ export class Session implements Renewable, SessionFacts {
     this.facts = keeper.keep(this, term);
   }
 
+  /** Cluster time stands still in an outage, so waiters keep their places. But a lost lock has to expire. */
+  readonly outlivesDeadline = (): boolean =>
+    this.#acquires.size > 0 && this.#members.size === 0 && this.#unreleasedCount === 0;
+
   /** Why the session is over, if it is. It is computed from the clock. */
   get loss(): Loss | undefined {
-    return lossAt(this.facts, this.#now);
+    return this.outlivesDeadline() ? this.facts.lost : lossAt(this.facts, this.#now);
+  }
+
+  /** Whether it is kept beyond its deadline. It takes no lease until a keep has set a new one. */
+  get isOverdue(): boolean {
+    return this.#now >= this.facts.deadline && !this.loss;
   }
 
   get isUnused(): boolean {
-    return this.#members.size === 0 && this.#acquireCount === 0;
+    return this.#members.size === 0 && this.#acquires.size === 0;
   }
 
-  /** Keeps the session while an acquire runs. */
-  async during<T>(acquire: () => Promise<T>): Promise<T> {
-    this.#acquireCount++;
-    try {
-      return await acquire();
-    } finally {
-      this.#acquireCount--;
-      this.#usedAt = this.#now;
-    }
+  /** Keeps the session until the acquire leaves it. */
+  enter(acquire: object): void {
+    this.#recordLoss();
+    this.#acquires.add(acquire);
+  }
+
+  leave(acquire: object): void {
+    if (this.#acquires.delete(acquire)) this.#usedAt = this.#now;
+    this.#recordLoss();
   }
 
   add(lease: HeldLease, { lostCount, endAgeMs }: SessionGrant): void {
@@ -94,10 +106,10 @@ export class Session implements Renewable, SessionFacts {
   }
 
   remove(lease: HeldLease): void {
-    // A lock is lost at its hold limit before its lease ends, and its work may still run. An end would release that
-    // lease and skip its lock-delay, so this session has to expire.
-    if (lease.facts.isFinal) this.forbidEnd();
+    const { loss } = this;
     this.#members.delete(lease);
+    // A session that has reached its deadline with a lock stays lost, even if waiters remain.
+    if (loss) this.lose(loss);
     if (this.#members.size === 0) this.#usedAt = this.#now;
   }
 
@@ -106,9 +118,14 @@ export class Session implements Renewable, SessionFacts {
    * then hold it for nobody. So it is released once an expiry would have passed the lock on.
    */
   releaseLater({ names, lockDelayMs }: HeldLease): void {
+    // The lock's work may still run. An end would release its lease and skip the lock-delay.
     this.forbidEnd();
     if (this.loss) return;
-    new Timer(this.timing.ttlMs + lockDelayMs, () => void cleanUp(releaseOf(names), this, this.#links));
+    this.#unreleasedCount++;
+    new Timer(this.timing.ttlMs + lockDelayMs, async () => {
+      await cleanUp(releaseOf(names), this, this.#links);
+      if (!this.loss) this.#unreleasedCount--;
+    });
   }
 
   /** Stops the keeps, and loses all leases. No end is sent, because work under them may still run. */
@@ -175,6 +192,12 @@ export class Session implements Renewable, SessionFacts {
 
   get #now(): number {
     return this.#links.clock.now();
+  }
+
+  /** Makes a loss by the clock permanent, so that no later acquire undoes it. */
+  #recordLoss(): void {
+    const { loss } = this;
+    if (loss) this.lose(loss);
   }
 
   /** The leases whose hold limit comes before the end of the new term are renewed singly from now on. */

@@ -54,10 +54,11 @@ export class SharedFacts {
     const inherited = session?.read();
     if (inherited && load(CELL.isWritten) === 0) return inherited;
     return {
+      // This is read before the times and written after them, so a lease that is no longer final has its new times.
+      isFinal: load(CELL.isFinal) === 1,
       deadline: load(CELL.deadline),
       doubtAt: load(CELL.doubtAt),
       isFailing: load(CELL.isFailing) === 1,
-      isFinal: load(CELL.isFinal) === 1,
       isAtLimit: load(CELL.isAtLimit) === 1,
       lost: LOSSES[load(CELL.lost)],
     };

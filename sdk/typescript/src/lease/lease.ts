@@ -19,6 +19,8 @@ export interface Granted extends Term {
   readonly jitter: number;
   /** See {@link LeaseFacts.isAtLimit}. The first renewal is then due at once. */
   readonly isAtLimit?: boolean;
+  /** While this returns true, the deadline is no loss and renewals go on. Only a session without locks may do that. */
+  readonly outlivesDeadline?: (() => boolean) | undefined;
 }
 
 /** A try without a result: one of so many connections gave no answer, or a server can't decide now. */
@@ -40,14 +42,18 @@ export class Lease {
   facts: LeaseFacts;
   renewAt: number;
   readonly #renewEveryMs: number;
+  readonly #outlivesDeadline: Granted["outlivesDeadline"];
   #failuresInARow = 0;
   /** Whether the lease has become uncertain by time alone. */
   #isDoubted = false;
+  /** Whether it has outlived its deadline. */
+  #isOverdue = false;
 
   constructor(key: number, granted: Granted) {
     const { timing, sentAt, remainingMs, isFinal, jitter, isAtLimit = false } = granted;
     this.key = key;
     this.timing = timing;
+    this.#outlivesDeadline = granted.outlivesDeadline;
     this.#renewEveryMs = timing.renewEveryMs - (timing.renewEveryMs * Math.min(jitter, 1_000)) / 10_000;
     const deadline = deadlineOf(granted, timing);
     const doubtAt = Math.min(sentAt + timing.doubtAfterMs, deadline);
@@ -58,12 +64,14 @@ export class Lease {
 
   /** When the state changes by time alone. */
   get turnsAt(): number {
+    if (this.#isOverdue) return Infinity;
     return this.#isDoubted || this.facts.isFinal ? this.facts.deadline : this.facts.doubtAt;
   }
 
   timePassed(now: number): void {
     this.#isDoubted = true;
-    const lost = lossAt(this.facts, now);
+    this.#isOverdue = now >= this.facts.deadline;
+    const lost = this.#outlivesDeadline?.() ? undefined : lossAt(this.facts, now);
     this.#note(lost ? { lost } : { isFailing: !this.facts.isFinal });
   }
 
@@ -78,7 +86,7 @@ export class Lease {
     if (renewal.type === "ended") this.lose(renewal.how);
     if (renewal.type !== "renewed") return;
     // A lost lease stays lost, even if a good answer comes late.
-    if (now >= this.facts.deadline) this.timePassed(now);
+    if (now >= this.facts.deadline && !this.#outlivesDeadline?.()) this.timePassed(now);
     else this.#renewed(renewal);
   }
 
@@ -95,18 +103,20 @@ export class Lease {
     const haveAllFailed = ++this.#failuresInARow % Math.max(connections, 1) === 0;
     // After a refusal, asking the other servers at once would only add load.
     this.renewAt = haveAllFailed || type === "refused" ? now + this.timing.retryAfterMs : now;
-    if (haveAllFailed) this.#note({ isFailing: true });
+    if (haveAllFailed) this.#note({ isFailing: !this.facts.isFinal });
   }
 
   #renewed(term: Term): void {
     // The server never shortens a lease, so the later of two deadlines is right.
     const deadline = Math.max(this.facts.deadline, deadlineOf(term, this.timing));
     const doubtAt = Math.max(this.facts.doubtAt, Math.min(term.sentAt + this.timing.doubtAfterMs, deadline));
-    this.#note({ deadline, doubtAt, isFailing: false, isAtLimit: false, isFinal: this.facts.isFinal || term.isFinal });
+    // An answer that doesn't move the deadline may be older than the final one, so it shows no raised limit.
+    const isFinal = term.isFinal || (this.facts.isFinal && deadline === this.facts.deadline);
+    this.#note({ deadline, doubtAt, isFailing: false, isAtLimit: false, isFinal });
     // After a late answer, the next renewal may be due at once, but never earlier than planned.
     this.renewAt = Math.max(this.renewAt, term.sentAt + this.#renewEveryMs);
     this.#failuresInARow = 0;
-    this.#isDoubted = false;
+    this.#isDoubted = this.#isOverdue = false;
   }
 
   #note(news: Partial<LeaseFacts>): void {

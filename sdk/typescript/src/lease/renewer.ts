@@ -115,7 +115,7 @@ export class Renewer {
 
   #plan(lease: Lease): void {
     this.#turns.set(lease, lease.turnsAt);
-    if (lease.facts.isFinal || this.#underWay.has(lease.key)) this.#renewals.delete(lease);
+    if (this.#underWay.has(lease.key)) this.#renewals.delete(lease);
     else this.#renewals.set(lease, lease.renewAt);
   }
 }

@@ -34,7 +34,7 @@ export interface LeaseFacts {
   /** When it becomes uncertain by time alone, unless it is final. */
   readonly doubtAt: number;
   readonly isFailing: boolean;
-  /** Whether no renewal extends it any more. */
+  /** Whether no renewal extends it any more, unless the hold limit is raised. */
   readonly isFinal: boolean;
   /** Whether the deadline is the hold limit of a grant in a session, which a renewal may still raise. */
   readonly isAtLimit?: boolean;
