@@ -57,5 +57,5 @@ class _BaseLock(Holding, Generic[AnyFlag]):
 
     @property
     def final(self) -> AnyFlag:
-        """Set once `is_final` is true."""
+        """Set while `is_final` is true."""
         return self._flag(self, lambda _: self.is_final)

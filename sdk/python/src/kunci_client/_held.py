@@ -93,7 +93,11 @@ class Holding:
 
     @property
     def is_final(self) -> bool:
-        """Whether renewals have ended because the policy's maximum hold time is near."""
+        """Whether the lock ends at its deadline, because the policy's maximum hold time is near.
+
+        A final lock is still renewed, and doesn't become uncertain. If an operator raises the limit
+        in time, this becomes false again.
+        """
         return self._lease.facts.is_final
 
     def check(self) -> None:

@@ -138,7 +138,7 @@ class Renewer:
             return None
         if plan.is_under_way:
             self._under_way -= 1
-        elif not plan.facts.is_final:
+        else:
             del self._renewals[bisect_left(self._renewals, (plan.renew_at, key))]
         del self._turns[bisect_left(self._turns, (plan.turns_at(), key))]
         return plan
@@ -146,7 +146,7 @@ class Renewer:
     def _put(self, key: int, plan: "_Plan") -> None:
         if plan.is_under_way:
             self._under_way += 1
-        elif not plan.facts.is_final:
+        else:
             insort(self._renewals, (plan.renew_at, key))
         insort(self._turns, (plan.turns_at(), key))
         self._plans[key] = plan
@@ -211,17 +211,20 @@ class _Plan:
         have_all_failed = self.failed_in_a_row % max(failure.connections, 1) == 0
         pauses = have_all_failed or failure.is_refusal
         self.renew_at = now + self.timing.retry_after if pauses else now
-        if have_all_failed:
+        if have_all_failed and not self.facts.is_final:
             self.facts = self.facts._replace(is_failing=True)
 
     def _renewed(self, term: Term) -> None:
         # The server never shortens a lease, so the later of two deadlines is right.
         deadline = max(self.facts.deadline, self.timing.deadline(term.sent_at, term.remaining))
-        if term.is_final or self.facts.doubt_at is None:
+        # Only an answer that moves the deadline shows that the hold limit was raised.
+        if term.is_final or (self.facts.is_final and deadline == self.facts.deadline):
             self.facts = Facts(deadline, None, is_final=True)
         else:
             doubt_at = min(term.sent_at + self.timing.doubt_after, deadline)
-            self.facts = Facts(deadline, max(self.facts.doubt_at, doubt_at), is_final=False)
+            if self.facts.doubt_at is not None:
+                doubt_at = max(self.facts.doubt_at, doubt_at)
+            self.facts = Facts(deadline, doubt_at, is_final=False)
         # After a late answer the next renewal may be due at once, but never earlier than planned.
         self.renew_at = max(self.renew_at, term.sent_at + self._renew_every)
         self.failed_in_a_row, self._is_doubted = 0, False

@@ -62,7 +62,7 @@ class Facts(NamedTuple):
     """What the state of a lease is computed from. It is immutable, so any thread may read it."""
 
     deadline: int
-    # When the lease becomes uncertain by time alone; `None` when no renewal is to come.
+    # When the lease becomes uncertain by time alone; `None` while it is final.
     doubt_at: int | None
     is_final: bool
     is_failing: bool = False

@@ -25,14 +25,14 @@ from .._errors import (
 from .._log import warn
 from .._names import new_request_id
 from .._options import WAIT_SECONDS_MAX, Wait, Wanted
-from .._renewer import Failure, Term
+from .._renewer import Term
 from .._state import Loss
 from .._timing import Timing
 from .._transferred import Transferred
 from .cells import Cell
 from .decide import Retries, decide, limits_of, retry_briefly
 from .engine import Engine
-from .keeper import renew_once
+from .keeper import renew_while
 from .lease import Lease
 from .links import Links
 from .refusals import (
@@ -241,6 +241,9 @@ class _Request:
             if self._to_cancel and isinstance(error, Unavailable | Unreachable):
                 error.certainty = Certainty.UNKNOWN
             raise
+        finally:
+            for session in filter(None, self._to_cancel.values()):
+                session.leave(self._id, self._engine.clock())
 
     async def _ask_through_outages(self, on_outage: _OnOutage) -> Lease:
         """Asks again while a request that may be in a queue has some of its wait left."""
@@ -275,17 +278,23 @@ class _Request:
             )
         retries = Retries(engine.retry_timeout)
         if session:
-            session.acquires += 1
+            session.acquires.add(self._id)
         try:
-            decision = await self._decide(cell, request, wait, retries)
-            grant = self._grant_in(decision.outcome, cell, retries.certainty)
-            if session:
+            while True:
+                decision = await self._decide(cell, request, wait, retries)
+                grant = self._grant_in(decision.outcome, cell, retries.certainty)
+                if not session:
+                    return await self._hand_out(grant, decision.sent_at, cell)
                 kept = cell.keeper.keep_in(session, wanted, grant, decision.sent_at)
                 if isinstance(kept, Lease):
                     return kept
-                engine.discard_grant(cell, wanted, grant, session)
-                raise LeaseEnded(kept)
-            return await self._hand_out(grant, decision.sent_at, cell)
+                if isinstance(kept, Loss):
+                    engine.discard_grant(cell, wanted, grant, session)
+                    raise LeaseEnded(kept)
+                # A keep doesn't show that the grant has lasted, so the request is then repeated.
+                retries.note_unknown()
+                await self._wait_for_keep(kept)
+                wait = self._wait_left(cell)
         except (Exception, asyncio.CancelledError) as error:
             is_refused = isinstance(error, NotHere) or (
                 isinstance(error, KunciError) and error.certainty is Certainty.NOT_APPLIED
@@ -298,9 +307,9 @@ class _Request:
                     session.must_expire = True
             raise
         finally:
-            if session:
-                session.acquires -= 1
-                session.used_at = engine.clock()
+            # A request that the cell may have stays in its session between two tries.
+            if session and cell not in self._to_cancel:
+                session.leave(self._id, engine.clock())
 
     async def _decide(
         self, cell: Cell, request: wire.Request, wait: Wait | int, retries: Retries
@@ -331,6 +340,15 @@ class _Request:
             waits_for = self._ends_at - cell.links.loop.time()
             term = await _renew_at_once(cell.links, request, timing, engine, waits_for)
         return cell.keeper.keep(wanted, grant, term, is_repeatable=wanted.request_id is not None)
+
+    async def _wait_for_keep(self, revival: asyncio.Task[None]) -> None:
+        """Waits until the session has a new deadline or has ended. One try always has its time."""
+        engine, timing = self._engine, self._wanted.timing
+        one_try = (timing.retry_after + timing.answer_within) / SECOND
+        within = _confirm_within(timing, engine, self._ends_at - engine.reactor.loop.time())
+        await asyncio.wait([revival], timeout=max(within, one_try))
+        if not revival.done():
+            raise _unconfirmed()
 
     def _may_go_elsewhere(self, error: BaseException) -> bool:
         knows_others = len(self._engine.cells.all()) > 1
@@ -379,21 +397,20 @@ async def _renew_at_once(
     links: Links, request: wire.Request, timing: Timing, engine: Engine, waits_for: float = 0
 ) -> Term:
     """Retries a renewal until the lease ends, or both the retry timeout and the wait are over."""
-    give_up_at = links.loop.time() + min(timing.ttl / SECOND, max(engine.retry_timeout, waits_for))
-    failed = 0
-    with Tries(links, request) as tries:
-        while True:
-            renewal = await renew_once(links, tries, timing)
-            if isinstance(renewal, Loss):
-                raise LeaseEnded(renewal)
-            if isinstance(renewal, Term):
-                if engine.clock() < timing.deadline(renewal.sent_at, renewal.remaining):
-                    return renewal
-                # The answer came after its own deadline, so the lock would be handed out as lost.
-                renewal = Failure(len(links.usable()), is_refusal=True)
-            if links.loop.time() >= give_up_at:
-                message = "the lock was granted, and no server has answered in time since"
-                raise Unreachable(message, certainty=Certainty.UNKNOWN, retry=Retry.ANYTIME)
-            failed += 1
-            if renewal.is_refusal or failed % renewal.connections == 0:
-                await tries.pause(timing.retry_after / SECOND)
+    now = links.loop.time
+    give_up_at = now() + _confirm_within(timing, engine, waits_for)
+    renewal = await renew_while(lambda: now() < give_up_at, links, request, timing, engine.clock)
+    if renewal is None:
+        raise _unconfirmed()
+    if isinstance(renewal, Loss):
+        raise LeaseEnded(renewal)
+    return renewal
+
+
+def _confirm_within(timing: Timing, engine: Engine, waits_for: float) -> float:
+    return min(timing.ttl / SECOND, max(engine.retry_timeout, waits_for))
+
+
+def _unconfirmed() -> Unreachable:
+    message = "the lock was granted, and no server has answered in time since"
+    return Unreachable(message, certainty=Certainty.UNKNOWN, retry=Retry.ANYTIME)

@@ -39,7 +39,7 @@ def give_back(
 
 def let_expire(lease: Lease) -> None:
     """Gives up a lease whose work may go on. Others get it after its TTL and lock-delay."""
-    if lease.session and lease.key in lease.keeper.leases:
+    if lease.session:
         expire_in_session(lease)
         lease.notify()
     else:
@@ -83,5 +83,7 @@ def discard(lease: Lease) -> None:
 def _stop_keeping(lease: Lease) -> None:
     lease.is_given_back = True
     lease.end()
+    if lease.session:
+        lease.session.unreleased.discard(lease.key)
     # The cancelled renewals withdraw their calls before a task that starts later begins.
     lease.keeper.forget(lease)

@@ -3,16 +3,20 @@
 To the renewer, a session is one lease, and a keep is its renewal. A lease in a session has the
 session's facts until it is near the hold limit that its grant has named. From then on it is renewed
 singly, because only the answer to a renewal says whether the policy has raised that limit.
+
+Cluster time stands still without a leader, so the server may still have a session that is past its
+deadline. Such a session is kept if it has only waiters. With a lost lock it must expire.
 """
 
 import asyncio
 import itertools
 import random
 from collections import OrderedDict, deque
+from collections.abc import Callable
 from contextlib import suppress
 
 from .. import _wire as wire
-from .._clock import MS, SECOND
+from .._clock import MS, SECOND, Clock
 from .._errors import LeaseEnded
 from .._log import warn
 from .._options import Settings, Wanted
@@ -74,16 +78,19 @@ class Keeper:
 
     def keep_in(
         self, session: Session, wanted: Wanted, grant: wire.Granted, sent_at: int
-    ) -> Lease | Loss:
+    ) -> Lease | Loss | asyncio.Task[None]:
         """Adds a lease to its session, or raises if the lease has ended.
 
         Returns a loss if the grant came too late to be handed out. The caller then releases it.
+        If the session is past its deadline, returns the task that gets it a new one.
         """
         if grant.lost is None or grant.end_age_ms is None:
             raise astray()
         self._refuse_if_ended(wanted, grant, sent_at)
         term, end_age = session.term, grant.end_age_ms * MS
         loss = self._check(session)
+        if not loss and session.revival:
+            return session.revival
         if not loss and self._clock() >= wanted.timing.deadline(term.sent_at, end_age - term.age):
             loss = Loss.HOLD_LIMIT
         if loss:
@@ -91,6 +98,7 @@ class Keeper:
         lease = self._add(next(self._keys), wanted, grant, session.facts)
         lease.session, lease.current_at, lease.end_age = session, grant.lost, end_age
         session.leases.add(lease)
+        session.unreleased.add(lease.key)
         if end_age < term.age + term.remaining:
             self._renew_singly(lease, term, 0)
         return lease
@@ -135,9 +143,31 @@ class Keeper:
 
     def _check(self, session: Session) -> Loss | None:
         """Returns why a session is over, by the clock."""
-        if loss := session.facts.loss_at(self._clock()):
-            self.lose_session(session, loss)
-        return loss
+        if session.facts.loss_at(self._clock()):
+            self._pass_deadline(session)
+        return session.facts.loss
+
+    def _pass_deadline(self, session: Session) -> None:
+        if not session.has_only_waiters():
+            self.lose_session(session, Loss.DEADLINE)
+        elif session.revival is None:
+            self._unplan(session.key)
+            session.revival = session.while_kept(self._revive(session))
+
+    async def _revive(self, session: Session) -> None:
+        """Sends keeps until one gives a session a new deadline, or its last waiter has left."""
+        request, timing = wire.keep(session.proof), session.timing
+        try:
+            term = await renew_while(
+                session.has_only_waiters, self.links, request, timing, self._clock
+            )
+        finally:
+            session.revival = None
+        if isinstance(term, Term):
+            session.term, session.facts = term, self._plan(session.key, timing, term)
+            self._planned[session.key] = session
+        else:
+            self.lose_session(session, term or Loss.DEADLINE)
 
     def _refuse_if_ended(self, wanted: Wanted, grant: wire.Granted, sent_at: int) -> None:
         if early := self._early_ends.pop(grant.token, None):
@@ -272,7 +302,7 @@ class Keeper:
         else:
             request = wire.renew(entry.resource, entry.lease_id)
         with Tries(links, request) as tries:
-            renewal = await renew_once(links, tries, entry.timing)
+            renewal = await _renew_once(links, tries, entry.timing)
             renewal = await self._confirm(entry, renewal, entry.timing.answer_within / SECOND)
             self._note(entry, renewal, renewer.told(entry.key, renewal, self._clock()))
             if not isinstance(renewal, Failure):
@@ -335,6 +365,8 @@ class Keeper:
             return
         if isinstance(entry, Lease):
             self._tell_holder(entry, facts)
+        elif facts.loss is Loss.DEADLINE:
+            self._pass_deadline(entry)
         elif facts.loss:
             self.lose_session(entry, facts.loss)
         else:
@@ -346,9 +378,8 @@ class Keeper:
             lease.end(End(facts.loss))
             if lease.session and facts.loss in OWN_LOSSES:
                 lease.session.must_expire = True
-                if not facts.is_final:
-                    # An unanswered renewal may have raised its limit, and keeps would prolong it.
-                    expire_in_session(lease)
+                # An unanswered renewal may have raised its limit, and keeps would prolong it.
+                expire_in_session(lease)
             self.forget(lease)
             warn("the lock on %r is lost: %s", lease.resource, EXPLANATIONS[facts.loss])
             self._engine.settle()
@@ -358,7 +389,29 @@ class Keeper:
             warn("the lock on %r is near the policy's limit on holding it", lease.resource)
 
 
-async def renew_once(links: Links, tries: Tries, timing: Timing) -> Renewal:
+async def renew_while(
+    is_wanted: Callable[[], bool], links: Links, request: wire.Request, timing: Timing, clock: Clock
+) -> Term | Loss | None:
+    """Retries a renewal until it gives a deadline in the future, or isn't wanted any more."""
+    failed = 0
+    with Tries(links, request) as tries:
+        while True:
+            renewal = await _renew_once(links, tries, timing)
+            if isinstance(renewal, Loss):
+                return renewal
+            if isinstance(renewal, Term):
+                if clock() < timing.deadline(renewal.sent_at, renewal.remaining):
+                    return renewal
+                # The answer came after its own deadline, so the lock would be handed out as lost.
+                renewal = Failure(len(links.usable()), is_refusal=True)
+            if not is_wanted():
+                return None
+            failed += 1
+            if renewal.is_refusal or failed % renewal.connections == 0:
+                await tries.pause(timing.retry_after / SECOND)
+
+
+async def _renew_once(links: Links, tries: Tries, timing: Timing) -> Renewal:
     """Tries a renewal on one link and where its redirects lead."""
     tries.begin_round()
     result = await tries.next(timing.answer_within / SECOND)

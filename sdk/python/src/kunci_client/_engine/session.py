@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Coroutine
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from .. import _wire as wire
 from .._clock import Clock
@@ -17,6 +17,8 @@ from .tries import Decision, Tries
 
 if TYPE_CHECKING:
     from .lease import Lease
+
+T = TypeVar("T")
 
 # How long the end of a session is waited for. Without it, the session expires.
 _END_WITHIN = 1.0
@@ -34,7 +36,12 @@ class Session:
     # When a lease or an acquire last left it.
     used_at: int
     leases: set["Lease"] = field(default_factory=set)
-    acquires: int = 0
+    # The keys of the leases that the program hasn't released or transferred, even if they are lost.
+    unreleased: set[int] = field(default_factory=set)
+    # The ids of the acquires that are under way in it, or pause between two tries.
+    acquires: set[str] = field(default_factory=set)
+    # While it is past its deadline, this task sends its keeps in place of the renewer.
+    revival: asyncio.Task[None] | None = None
     # The server may count a lease whose work goes on: one that the client has lost, or has got from
     # another cell. Ending the session would release that lease without its lock-delay.
     must_expire: bool = False
@@ -43,14 +50,22 @@ class Session:
     def is_idle(self, now: int) -> bool:
         return not self.leases and not self.acquires and now - self.used_at >= self.timing.ttl
 
-    def while_kept(self, work: Coroutine[Any, Any, object]) -> None:
-        """Starts work that the session's end makes needless. Nobody waits for it."""
+    def has_only_waiters(self) -> bool:
+        return bool(self.acquires) and not self.unreleased
+
+    def leave(self, request_id: str, now: int) -> None:
+        self.acquires.discard(request_id)
+        self.used_at = now
+
+    def while_kept(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T] | None:
+        """Starts work that the session's end makes needless, unless the session has ended."""
         if self.facts.loss:
             work.close()
-            return
+            return None
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        return task
 
     def end(self, loss: Loss) -> None:
         self.facts = self.facts._replace(loss=loss)
