@@ -68,6 +68,9 @@ final class Acquisition {
 
   private int failedRenewals;
 
+  /** Until when a grant waits for a keep even if the wait is over, in the loop's time. */
+  private long keptBy = Long.MAX_VALUE;
+
   Acquisition(Core core, Choices.Wanted wanted, Wait wait, CompletableFuture<HeldLock> result) {
     this.core = core;
     this.wanted = wanted;
@@ -150,6 +153,7 @@ final class Acquisition {
 
   private void ask(Wait left) {
     askedAt = Loop.now();
+    keptBy = Long.MAX_VALUE;
     requestId = wanted.nextRequestId();
     routing = new Routing(core, wanted.resource());
     askCell(left);
@@ -157,7 +161,11 @@ final class Acquisition {
 
   private void askCell(Wait left) {
     cell = routing.cell();
-    session = mayUseSession ? cell.sessions.of(wanted.timing()) : null;
+    Session next = mayUseSession ? cell.sessions.of(wanted.timing()) : null;
+    if (next != session) {
+      leaveSession();
+      session = next;
+    }
     if (session != null) {
       session.enter(this);
     }
@@ -283,8 +291,26 @@ final class Acquisition {
     if (session.isOver()) {
       Releases.release(cell, open.releaseOf(grant));
       sessionEnded(Errors.leaseEnded(session.loss()));
+    } else if (session.isLapsed()) {
+      awaitKeep();
     } else {
       handOut(session.add(wanted, grant));
+    }
+  }
+
+  /**
+   * Asks for the same grant again, until a keep has given its session a new deadline. That keep
+   * alone wouldn't show that the lease has ended meanwhile.
+   */
+  private void awaitKeep() {
+    unsettled.put(cell, open);
+    mayHaveQueued = true;
+    keptBy = Math.min(keptBy, Loop.now() + Math.min(wanted.timing().ttl(), core.retryTimeout));
+    if (Loop.now() >= keptBy && !isWaiting()) {
+      fail(Errors.lostTouch());
+    } else {
+      stopSending();
+      detour.ringAfter(Round.PAUSE);
     }
   }
 
@@ -392,21 +418,26 @@ final class Acquisition {
     unsettled.clear();
   }
 
-  /** Another cell may repeat a grant of this session, whose end would then release the lock. */
+  /** Stays in the session until a cell is asked again, because the request may wait in it. */
   private void leaveForDetour() {
+    // Another cell may repeat a grant of this session, whose end would then release the lock.
     if (session != null && unsettled.containsKey(cell)) {
       session.forbidEnd();
     }
-    leaveCell();
+    stopSending();
   }
 
   private void leaveCell() {
+    stopSending();
+    leaveSession();
+  }
+
+  private void stopSending() {
     if (round != null) {
       round.cancel();
     }
     endAsking();
     open = null;
-    leaveSession();
   }
 
   private void endAsking() {

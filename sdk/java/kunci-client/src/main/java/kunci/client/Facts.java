@@ -4,7 +4,7 @@ package kunci.client;
  * All that is known about a lease, from which its state at any time follows.
  *
  * @param deadline when it counts as lost
- * @param doubtAt when it becomes uncertain by time alone; the deadline when no renewal is to come
+ * @param doubtAt when it becomes uncertain by time alone; the deadline while it is final
  * @param lost why it is lost, or null
  */
 record Facts(long deadline, long doubtAt, boolean isFailing, boolean isFinal, Loss lost) {

@@ -186,8 +186,9 @@ public final class HeldLock implements AutoCloseable {
   }
 
   /**
-   * Returns whether the lease has had its last renewal, because the policy's maximum hold time is
-   * near. The lock will be lost after {@link #remaining}.
+   * Returns whether renewals no longer extend the lease, because the policy's maximum hold time is
+   * near. The lock doesn't become uncertain, and will be lost after {@link #remaining}. But if an
+   * operator raises that limit before the next renewal, this becomes false again.
    */
   public boolean isFinal() {
     return holding.isFinal();
@@ -195,7 +196,8 @@ public final class HeldLock implements AutoCloseable {
 
   /**
    * Returns a new future that completes with the remaining time when {@link #isFinal} becomes true.
-   * It is cancelled when the lock ends first.
+   * It is cancelled when the lock ends first. After a raised limit has made {@link #isFinal} false
+   * again, a new call waits for the next time.
    */
   public CompletableFuture<Duration> finalRenewal() {
     return Futures.signal(holding.finalRenewal, core.workers);

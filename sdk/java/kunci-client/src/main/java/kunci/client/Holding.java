@@ -47,8 +47,11 @@ final class Holding {
    */
   final CompletableFuture<Optional<Loss>> lost = new CompletableFuture<>();
 
-  /** Completes with the remaining time, or empty when the lock ends first. */
-  final CompletableFuture<Optional<Duration>> finalRenewal = new CompletableFuture<>();
+  /**
+   * Completes with the remaining time, or empty when the lock ends first. It is replaced when the
+   * lock stops being final.
+   */
+  volatile CompletableFuture<Optional<Duration>> finalRenewal = new CompletableFuture<>();
 
   /** When the holder's own limit ends the lock. Only the keeper sets it. */
   volatile long endsAt = Long.MAX_VALUE;
@@ -149,6 +152,13 @@ final class Holding {
     }
     if (recordedLoss() != null) {
       return recordedLoss();
+    }
+    if (facts.isFinal() && !next.isFinal()) {
+      finalRenewal = new CompletableFuture<>();
+      // Another thread may have ended the lock, and completed only the old future.
+      if (recordedLoss() != null) {
+        completeFutures();
+      }
     }
     facts = next;
     if (next.isFinal()) {

@@ -72,6 +72,7 @@ final class Keeper {
     Facts facts = schedule(key, wanted.timing(), time);
     HeldLock lock = add(new Holding(key, wanted, grant, null, cell.clock, facts));
     lock.holding.noteQueue(time);
+    warnIfFinal(lock.holding);
     publish(new Renewer.Change(key, facts));
     return lock;
   }
@@ -79,6 +80,16 @@ final class Keeper {
   Facts keep(Session session, Renewal.Renewed time) {
     sessions.put(session.key, session);
     return schedule(session.key, session.timing, time);
+  }
+
+  /**
+   * Sends keeps for a session that is past its deadline, at once and then for a TTL. No server has
+   * answered that time, so no lock may get the resulting facts.
+   */
+  void keepLapsed(Session session) {
+    long now = cell.clock.now();
+    schedule(session.key, session.timing, new Renewal.Renewed(now, session.timing.ttl(), false, 0));
+    renewer.renewBy(session.key, now);
   }
 
   HeldLock keepInSession(
@@ -351,7 +362,11 @@ final class Keeper {
     Holding holding = lock.holding;
     // A deadline that has passed is the reason, even if the server's word is read before the tick.
     if (holding.loss() == null) {
+      boolean wasFinal = holding.isFinal();
       holding.publish(change.facts());
+      if (!wasFinal) {
+        warnIfFinal(holding);
+      }
     }
     Loss loss = holding.loss();
     boolean isBeingGivenUp = holding.isGivenUp() && change.facts().lost() == null;
@@ -363,9 +378,16 @@ final class Keeper {
     } else {
       cell.core.workers.warn("the lock on " + holding.resource + " is lost: " + loss.words);
       if (holding.session != null && (lock.isExpiring || !loss.isServersWord())) {
-        holding.session.forbidEnd();
+        holding.session.noteLostLock();
       }
       forget(holding);
+    }
+  }
+
+  private void warnIfFinal(Holding holding) {
+    if (holding.isFinal()) {
+      cell.core.workers.warn(
+          "the lock on " + holding.resource + " is near the policy's limit on holding it");
     }
   }
 

@@ -27,10 +27,6 @@ final class Lease {
     renewAt = grant.sentAt() + Math.min(renewEvery, grant.remaining() / 3);
   }
 
-  boolean awaitsRenewal() {
-    return !isOnItsWay && !facts.isFinal();
-  }
-
   boolean hasFailed() {
     return failedInARow > 0;
   }
@@ -75,7 +71,7 @@ final class Lease {
   /** Returns whether every connection has failed once more. */
   private boolean countFailure(int connections) {
     boolean isRound = ++failedInARow % Math.max(connections, 1) == 0;
-    if (isRound) {
+    if (isRound && !facts.isFinal()) {
       facts = facts.failing();
     }
     return isRound;
@@ -85,8 +81,9 @@ final class Lease {
     // The server never shortens a lease, so the later of two deadlines is right.
     long deadline =
         Math.max(facts.deadline(), timing.deadline(renewed.sentAt(), renewed.remaining()));
-    boolean isFinal = facts.isFinal() || renewed.isFinal();
-    long doubtAt = Nanos.clamp(renewed.sentAt() + timing.doubtAfter(), facts.doubtAt(), deadline);
+    boolean isFinal = renewed.isFinal() || (facts.isFinal() && deadline == facts.deadline());
+    long earliestDoubt = facts.isFinal() ? Long.MIN_VALUE : facts.doubtAt();
+    long doubtAt = Nanos.clamp(renewed.sentAt() + timing.doubtAfter(), earliestDoubt, deadline);
     facts = new Facts(deadline, isFinal ? deadline : doubtAt, false, isFinal, null);
     renewAt = Math.max(renewAt, renewed.sentAt() + renewEvery);
     failedInARow = 0;

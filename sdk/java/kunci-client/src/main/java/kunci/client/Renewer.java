@@ -40,7 +40,9 @@ final class Renewer {
    */
   record Due(List<Long> renew, List<Change> changed) {}
 
+  /** Replaces any lease that has this key. */
   Facts keep(long key, Timing timing, Renewal.Renewed grant, int jitter) {
+    take(key);
     Lease lease = new Lease(key, timing, grant, jitter);
     put(lease);
     return lease.facts;
@@ -151,7 +153,7 @@ final class Renewer {
 
   private void put(Lease lease) {
     leases.put(lease.key, lease);
-    if (lease.awaitsRenewal()) {
+    if (!lease.isOnItsWay) {
       renewals.add(lease);
     }
     turns.add(lease);

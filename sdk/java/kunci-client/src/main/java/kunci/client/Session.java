@@ -15,6 +15,9 @@ import java.util.function.Consumer;
  *
  * <p>The {@link Keeper} schedules it like a lease, and the session copies the resulting facts to
  * its locks.
+ *
+ * <p>A session that reaches its deadline with only waiters is <em>lapsed</em>. It is still kept,
+ * because cluster time stands still in an outage, but it takes no lock until a keep is answered.
  */
 final class Session {
   /** How long the answer to an end is waited for. Without one the session expires. */
@@ -40,7 +43,9 @@ final class Session {
   private Round begin;
   private long usedAt;
   private boolean isOver;
+  private boolean isLapsed;
   private boolean mustExpire;
+  private boolean hasLostLock;
 
   /** An answered begin or keep, and the time from which it counts. */
   record Extension(Answer.Kept answer, long sentAt) {
@@ -91,10 +96,15 @@ final class Session {
 
   /** Reads the clock, because the keeper may not have seen yet that the deadline has passed. */
   boolean isOver() {
-    if (facts != null && facts.lossAt(cell.clock.now()) != null) {
-      lose(Loss.DEADLINE);
+    if (!isOver && !isLapsed && facts != null && facts.lossAt(cell.clock.now()) != null) {
+      reachDeadline();
     }
     return isOver;
+  }
+
+  /** Whether the session is kept beyond its deadline, as of the last call of {@link #isOver}. */
+  boolean isLapsed() {
+    return isLapsed;
   }
 
   /** Why a session that has begun was lost, or null. */
@@ -121,6 +131,8 @@ final class Session {
     usedAt = cell.clock.now();
     if (proof == null && acquires.isEmpty()) {
       stop();
+    } else if (isLapsed && acquires.isEmpty()) {
+      lose(Loss.DEADLINE);
     }
   }
 
@@ -180,6 +192,10 @@ final class Session {
     if (keep.sentAt >= newest.sentAt) {
       newest = keep;
     }
+    if (isLapsed) {
+      isLapsed = false;
+      facts = cell.keeper.keep(this, newest.time());
+    }
     members.values().stream()
         .filter(member -> !member.isSingle && keep.passesLimitOf(member))
         .toList()
@@ -188,10 +204,26 @@ final class Session {
 
   /** Takes the renewer's facts. */
   void publish(Facts next) {
-    if (next.lost() != null) {
+    if (next.lost() == Loss.DEADLINE) {
+      reachDeadline();
+    } else if (next.lost() != null) {
       lose(next.lost());
-      return;
+    } else if (!isLapsed) {
+      passToLocks(next);
     }
+  }
+
+  private void reachDeadline() {
+    if (acquires.isEmpty() || !members.isEmpty() || hasLostLock) {
+      lose(Loss.DEADLINE);
+    } else {
+      isLapsed = true;
+      rounds.forEach(Round::cancel);
+      cell.keeper.keepLapsed(this);
+    }
+  }
+
+  private void passToLocks(Facts next) {
     facts = next;
     boolean cameTooLate = false;
     for (Member member : members.values()) {
@@ -212,6 +244,12 @@ final class Session {
       stop();
       List.copyOf(members.keySet()).forEach(holding -> cell.keeper.lose(holding, how));
     }
+  }
+
+  /** The lease of a lost or left lock stays, so the session is neither ended nor kept lapsed. */
+  void noteLostLock() {
+    hasLostLock = true;
+    forbidEnd();
   }
 
   /** An end would release a lost or moved lock whose work may still run, without its lock-delay. */

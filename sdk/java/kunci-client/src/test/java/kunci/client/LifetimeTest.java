@@ -20,6 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -229,12 +230,22 @@ class LifetimeTest {
   }
 
   @Test
-  void aFinalRenewalIsPushed() throws Exception {
-    try (FakeNode limited = FakeNode.answering("N", "N N r ttl_ms=30000 final=true");
+  void aFinalRenewalIsPushedEachTimeThatTheLockBecomesFinal() throws Exception {
+    var isNearLimit = new AtomicBoolean(true);
+    FakeNode.Script script =
+        line -> FakeNode.usual(line) + (line.startsWith("N") ? " final=" + isNearLimit : "");
+    try (FakeNode limited = new FakeNode(script);
         Client holder = Client.connect(limited.endpoint());
-        HeldLock lock = holder.lock("r").renewEvery(Duration.ofMillis(10)).acquire()) {
+        HeldLock lock =
+            holder.lock("r").ttl(Duration.ofHours(1)).renewEvery(Duration.ofMillis(10)).acquire()) {
       assertFalse(lock.finalRenewal().get().isZero());
       assertTrue(lock.isFinal());
+      isNearLimit.set(false);
+      FakeNode.eventually(() -> !lock.isFinal());
+      CompletableFuture<Duration> next = lock.finalRenewal();
+      assertFalse(next.isDone());
+      isNearLimit.set(true);
+      assertFalse(next.get().isZero());
     }
   }
 

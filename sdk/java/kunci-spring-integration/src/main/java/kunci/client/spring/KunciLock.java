@@ -135,11 +135,13 @@ public final class KunciLock implements Lock {
     } catch (IllegalMonitorStateException notHeld) {
       return;
     }
-    if (held.remaining().toNanos() <= withinNanos) {
+    // A renewal may move the deadline of a final lock during the sleep.
+    while (held.remaining().toNanos() <= withinNanos) {
       held.awaitCertain();
-      if (held.isFinal()) {
-        Thread.sleep(held.remaining().toMillis() + 1);
+      if (!held.isFinal()) {
+        return;
       }
+      Thread.sleep(held.remaining().toMillis() + 1);
     }
   }
 }
