@@ -54,8 +54,9 @@ pub(crate) struct Table {
     /// How leases ended, by id.
     leases: BTreeMap<String, &'static str>,
     tokens: u64,
-    /// The remaining time that every renewal answers instead of the TTL; such a renewal is final.
+    /// Every renewal is final, and the hold limit is this long after the first of them.
     pub(crate) final_after: Option<Duration>,
+    hold_until: Option<Instant>,
     /// The policy's longest wait.
     pub(crate) wait_max: Option<Duration>,
 }
@@ -250,7 +251,8 @@ impl Table {
         match self.held.get_mut(key.as_str()).filter(|lease| lease.lease_id == lease_id) {
             Some(lease) => {
                 lease.ttl = ttl.unwrap_or(lease.ttl);
-                lease.ends_at = now + final_after.unwrap_or(lease.ttl);
+                let limit = final_after.map(|after| *self.hold_until.get_or_insert(now + after));
+                lease.ends_at = limit.unwrap_or(now + lease.ttl);
                 Outcome::Renewed(RenewBody {
                     renewed: true,
                     new_expires_at: None,

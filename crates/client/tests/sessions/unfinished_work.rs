@@ -116,19 +116,16 @@ fn close_does_not_release_a_lock_that_has_reached_its_hold_limit() {
     node::run(async |address| {
         let clock = MovableClock::default();
         let client = builder().clock(clock.clone()).connect([address]).await?;
-        // This lock has the default limit, and shows when the keeps are answered.
+        // This lock has the default limit, and keeps the session in use.
         let other = take(&client, "q").await;
         let calls = Calls::of(&client);
         let before = serde_json::to_value(calls.cluster().policy().await?)?;
-        let limits = json!({ "ttlMsMax": TTL.as_millis(), "totalHoldMsMax": TTL.as_millis() });
+        let limits = json!({ "ttlMsMax": TTL.as_millis() / 2, "totalHoldMsMax": TTL.as_millis() / 2 });
         let change = json!({ "replaces": before["policyRevision"], "policy": limits });
         calls.change_policy(&serde_json::from_value(change)?).await?;
         let lock = take(&client, "r").await;
-        until("the limit is reached", async || {
-            keep_once(&clock, &other).await;
-            lock.state() == State::Lost
-        })
-        .await;
+        assert_eq!(lock.until_final().await, Ok(()));
+        clock.advance(TTL * 3 / 5);
         assert_eq!(lock.lost().await, Loss::HoldLimit);
 
         other.release().await?;
