@@ -29,6 +29,7 @@ fn key(text: &str) -> ResourceName {
 
 fn acquire(key_text: &str, wait: WaitFor) -> Acquire {
     Acquire {
+        schedule: None,
         key: key(key_text),
         locks: key(key_text).into(),
         ttl: Some(Ttl::from_ms(30_000)),
@@ -356,6 +357,7 @@ fn a_request() -> impl Strategy<Value = Request> {
     );
     prop_oneof![
         acquire.prop_map(|(locks, ttl, wait, request_id, owner, delay)| Request::Acquire(Acquire {
+            schedule: None,
             key: locks.resources().last().unwrap().clone(),
             locks,
             ttl: ttl.map(Ttl::from_ms),

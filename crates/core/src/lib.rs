@@ -45,6 +45,12 @@ pub mod command {
     pub use crate::records::merge::Merge;
 }
 
+/// Jobs: one success in each period.
+pub mod job {
+    pub use crate::records::job::{EndedRun, JobRefusal, JobStart, RemoveJobReply, Run, RunOutcome};
+    pub use crate::rules::job::view::{JobState, JobView};
+}
+
 /// Keys, sessions and transactions: the locks as clients of Redis and etcd know them.
 pub mod key {
     pub use crate::records::key::*;

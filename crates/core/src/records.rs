@@ -15,6 +15,7 @@ pub(crate) mod fingerprint;
 pub(crate) mod head;
 pub(crate) mod holding;
 pub mod import;
+pub(crate) mod job;
 pub(crate) mod key;
 pub(crate) mod merge;
 pub(crate) mod migration;

@@ -9,6 +9,7 @@ pub(crate) mod hand_off;
 mod hold_limit;
 mod import;
 pub(crate) mod invariants;
+pub(crate) mod job;
 pub(crate) mod key;
 pub(crate) mod limits;
 pub(crate) mod migration;

@@ -37,6 +37,7 @@ fn acquire(number: usize, locks: impl Into<LockSet>, wait: Wait) -> Command {
         owner,
         request_id: RequestId::from_log("q"),
         lasts: LeaseLasts::ForTtl,
+        job: None,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(Ttl::from_ms(TTL_MS)),
         wait,

@@ -36,6 +36,7 @@ impl Locks {
             owner,
             request_id: RequestId::from_log("q"),
             lasts: LeaseLasts::ForTtl,
+            job: None,
             request_id_from: RequestIdFrom::Client,
             ttl: Some(Ttl::from_ms(9_000)),
             wait: Wait::UpToMs(5_000),

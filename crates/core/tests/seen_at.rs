@@ -14,6 +14,7 @@ fn acquire(owner: &str, number: u8) -> Command {
         owner,
         request_id: RequestId::from_log("q"),
         lasts: LeaseLasts::ForTtl,
+        job: None,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(Ttl::from_ms(10_000)),
         wait: Wait::UpToMs(60_000),

@@ -46,6 +46,7 @@ impl Fixture {
                 owner,
                 request_id: RequestId::parse("1").unwrap(),
                 lasts: LeaseLasts::ForTtl,
+                job: None,
                 request_id_from: RequestIdFrom::Client,
                 ttl: Some(Ttl::from_ms(60_000)),
                 wait,

@@ -84,7 +84,7 @@ pub(crate) struct RoutingParts {
     key_batches: KeyBatches,
     /// The subscribers of Redis channels at all members.
     subscribers: Arc<Subscribers>,
-    /// The wall clocks of all members, for the time of day of Redis clients.
+    /// The wall clocks of all members, for the time of day of jobs and of Redis clients.
     clocks: MemberClocks,
     /// The Redis, etcd and ZooKeeper clients that have come to this node, for imports.
     pub(crate) arrivals: Arc<Arrivals>,
@@ -157,6 +157,14 @@ impl Routing {
     }
 
     pub(crate) fn enter(&self, service: Service) {
+        // The routing owns the service, so the service must not own the routing.
+        let routing = Arc::downgrade(&self.0);
+        service.take_time_of_day_from(Box::new(move || {
+            let route = routing.upgrade().map(|routing| KeyRoute(Self(routing)));
+            Box::pin(async move {
+                route.ok_or_else(|| Problem::new(Code::NoLeader, "this node is stopping"))?.wall_time().await
+            })
+        }));
         if self.service.set(service).is_err() {
             tracing::error!("routing has its service already; the second one isn't served");
         }

@@ -31,6 +31,7 @@ mod refusal;
 mod rejections;
 mod renew;
 mod session;
+mod time_of_day;
 mod token_floor;
 mod view;
 mod without_proof;
@@ -80,6 +81,7 @@ pub struct Service {
     refusals: Arc<Semaphore>,
     cell: Arc<cells::CellWork>,
     moved_leases: Arc<moved_leases::MovedLeaseNotes>,
+    time_source: Arc<time_of_day::TimeSource>,
     /// The cluster's id as etcd's protocol has it: 64 bits, and never 0.
     short_cluster_id: u64,
 }
@@ -116,6 +118,7 @@ impl Service {
             refusals,
             cell: Arc::default(),
             moved_leases: Arc::default(),
+            time_source: Arc::default(),
             short_cluster_id,
         }
     }

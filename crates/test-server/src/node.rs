@@ -129,6 +129,7 @@ impl TestNode {
             owner,
             request_id: RequestId::from_log(&format!("test-{:x}", u128::from_ne_bytes(draw()?))),
             lasts: LeaseLasts::ForTtl,
+            job: None,
             request_id_from: RequestIdFrom::Client,
             ttl: ttl.or_else(|| Some(Ttl::from_ms(self.view(|table| table.policy().ttl_ms_max)))),
             wait: Wait::Try,

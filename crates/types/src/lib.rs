@@ -13,6 +13,7 @@ mod caller;
 mod closure;
 mod host;
 mod ids;
+mod job;
 mod key;
 mod lock_set;
 mod mode;
@@ -36,6 +37,7 @@ pub use caller::{AccessTokenKind, AccessTokenRecord, CallerLimits, CallerRecord}
 pub use closure::{CLOSED_RANGE_ID, RESTORE_CLOSURE};
 pub use host::{host_of, is_this_machine};
 pub use ids::{Attempt, Caller, ClosureId, LeaseId, Owner, Reason, RequestId};
+pub use job::{Schedule, ScheduleError};
 pub use key::{KeyValue, SessionId, ValueForm};
 pub use lock_set::{InvalidLockSet, LockSet};
 pub use mode::{InvalidPermits, LockMode, Permits};

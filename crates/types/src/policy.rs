@@ -186,6 +186,18 @@ impl ClusterPolicy {
         within("closing time", close.as_ms(), 0, self.close_ms_max)
     }
 
+    /// Checks for how long a success would keep a job done.
+    ///
+    /// # Errors
+    ///
+    /// [`OutOfPolicy`] if that is above `close_ms_max`, or the period is below a second.
+    pub fn check_schedule(&self, schedule: crate::Schedule) -> Result<(), OutOfPolicy> {
+        match schedule.every_ms() {
+            Some(ms) => within("period", ms, crate::Schedule::PERIOD_MS_MIN, self.close_ms_max),
+            None => within("time for which a job stays done", schedule.as_ms(), 1, self.close_ms_max),
+        }
+    }
+
     /// Checks how long a closure (a maintenance block) would last. The bound doesn't depend on the policy, since a
     /// closure may also have no end.
     ///

@@ -61,6 +61,7 @@ fn acquire(number: u64) -> Command {
         owner,
         request_id: RequestId::from_log(&format!("{:032x}", u128::from(number) * 0x9e37_79b9_7f4a_7c15)),
         lasts: LeaseLasts::ForTtl,
+        job: None,
         request_id_from: RequestIdFrom::Client,
         ttl: None,
         wait: Wait::Try,

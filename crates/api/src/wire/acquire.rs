@@ -5,7 +5,10 @@ use crate::wire::mode::{ModeFields, mode_of_fields};
 use crate::wire::number::{if_there, whole_if_there};
 use crate::wire::request::{at, owner, request_id};
 use crate::wire::session::{SessionProof, TTL_BESIDE_SESSION, fields_of_proof, proof_of_fields};
-use kunci_types::{InvalidLockSet, LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Ttl, Wait};
+use kunci_types::{
+    InvalidLockSet, LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Schedule, ScheduleError,
+    Ttl, Wait,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -26,6 +29,21 @@ pub struct AcquireArguments {
     pub lock_delay: LockDelay,
     /// Free text that the lock's status shows.
     pub metadata: Option<Metadata>,
+    /// What makes the acquire the start of a job.
+    pub schedule: Option<Schedule>,
+}
+
+/// The field that a bad schedule is blamed on, of those for the period, the attempts, the time and the mode.
+pub(super) const fn schedule_field(
+    error: ScheduleError,
+    [every, attempts, at_least, mode]: [&str; 4],
+) -> &str {
+    match error {
+        ScheduleError::NoPeriod => every,
+        ScheduleError::AttemptsWithoutPeriod | ScheduleError::Attempts(_) => attempts,
+        ScheduleError::Both | ScheduleError::NoTime => at_least,
+        ScheduleError::NotExclusive => mode,
+    }
 }
 
 // A macro, since serde can't refuse unknown fields beside a flattened struct.
@@ -75,6 +93,19 @@ macro_rules! acquire_request {
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
             #[schema(nullable = false)]
             permits_of: Option<u64>,
+            /// Makes this the start of a job that is to succeed once in each period of this length, in ms: 1,000 to the policy's
+            /// `closeMsMax`.
+            #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
+            #[schema(nullable = false)]
+            every_ms: Option<u64>,
+            /// With `everyMs`: how many runs a period may have, from 1 to 1,000. Default 3.
+            #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
+            #[schema(nullable = false)]
+            attempts: Option<u64>,
+            /// Makes this the start of a job that stays done until this long after the grant of its successful run, in ms.
+            #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
+            #[schema(nullable = false)]
+            at_least_ms: Option<u64>,
             /// The session that the lease belongs to, in place of `leaseDurationMs`.
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
             #[schema(nullable = false)]
@@ -108,7 +139,12 @@ macro_rules! acquire_request {
 
             fn arguments(&self, locks: LockSet) -> Result<AcquireArguments, Invalid> {
                 let metadata = self.metadata.as_deref().map(Metadata::parse).transpose();
+                let schedule = Schedule::new(&locks, self.every_ms, self.attempts, self.at_least_ms);
                 Ok(AcquireArguments {
+                    schedule: schedule.map_err(|error| Invalid::Value {
+                        field: schedule_field(error, ["everyMs", "attempts", "atLeastMs", "mode"]).to_owned(),
+                        text: error.to_string(),
+                    })?,
                     locks,
                     owner: owner(&self.client_id)?,
                     request_id: self.request_id.as_deref().map(request_id).transpose()?,
@@ -138,6 +174,9 @@ macro_rules! acquire_request {
                     mode,
                     permits,
                     permits_of,
+                    every_ms: asked.schedule.and_then(Schedule::every_ms),
+                    attempts: asked.schedule.and_then(Schedule::attempts).map(u64::from),
+                    at_least_ms: asked.schedule.and_then(Schedule::at_least_ms),
                     session_id: None,
                     session_secret: None,
                 }

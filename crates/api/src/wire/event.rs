@@ -73,7 +73,7 @@ pub struct EventBody {
     #[schema(nullable = false)]
     pub prefix: Option<String>,
     /// Why the lease was ended by force, or the resources were closed. For `expired`, `hold_limit` says that the lease has
-    /// reached the policy's `totalHoldMsMax`.
+    /// reached the policy's `totalHoldMsMax`. For `released`, `done` or `failed` is the outcome of a job's run.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub reason: Option<String>,

@@ -29,6 +29,10 @@ pub struct ReleaseRequest {
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     close_ms: Option<u64>,
+    /// `true` says that this run of a job has succeeded. So does any `closeMs`. Without them, the run has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+    #[schema(nullable = false)]
+    done: Option<bool>,
     /// The lease's session, if its holder sends the release. Otherwise the release changes the session's `lostCount`.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
     #[schema(nullable = false)]
@@ -44,7 +48,8 @@ pub struct ReleaseRequest {
 pub struct ReleaseArguments {
     /// The proof that the caller holds the lease.
     pub proof: Proof,
-    /// How long the resource stays closed to new grants, counted from the grant.
+    /// How long the resource stays closed to new grants, counted from the grant. Any time, even zero, says that the run of a job has
+    /// succeeded.
     pub close_for: Option<CloseFor>,
 }
 
@@ -70,7 +75,8 @@ impl ReleaseRequest {
     /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self) -> Result<ReleaseArguments, Invalid> {
         let proof = proof(self.lease_id.as_deref(), self.client_id.as_deref(), self.fencing_token)?;
-        Ok(ReleaseArguments { proof, close_for: self.close_ms.map(CloseFor::from_ms) })
+        let close_ms = self.close_ms.or((self.done == Some(true)).then_some(0));
+        Ok(ReleaseArguments { proof, close_for: close_ms.map(CloseFor::from_ms) })
     }
 }
 
@@ -83,6 +89,7 @@ impl From<&ReleaseArguments> for ReleaseRequest {
             client_id,
             fencing_token,
             close_ms: asked.close_for.map(CloseFor::as_ms),
+            done: None,
             session_id: None,
             session_secret: None,
         }

@@ -150,6 +150,7 @@ impl Request {
         };
         let request = match self {
             Self::Acquire(acquire, _) => native::Request::Acquire(native::Acquire {
+                schedule: None,
                 key: acquire.locks.first().clone(),
                 locks: acquire.locks,
                 ttl: acquire.ttl,
@@ -212,6 +213,7 @@ impl AcquireOne {
             WaitFor::AsLongAsAllowed => Wait::UpToMs(longest_wait_ms),
         };
         let asked = AcquireArguments {
+            schedule: None,
             locks: self.locks.clone(),
             owner: self.owner.clone(),
             request_id: Some(self.request_id.clone()),

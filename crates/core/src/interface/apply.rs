@@ -99,6 +99,7 @@ impl LockTable {
             Command::Transfer(transfer) => Reply::Transfer(self.transfer(effects, transfer, origin.address)),
             Command::Close(close) => Reply::Close(self.close(effects, close)),
             Command::Open(open) => Reply::Open(self.open(effects, open)),
+            Command::RemoveJob(name) => Reply::RemoveJob(self.remove_job(effects, name)),
             Command::Keys(asked) => Reply::Keys(self.ask_keys(effects, asked, origin.address)),
             Command::Session(command) => {
                 Reply::Session(self.session_command(effects, command, origin.address))
@@ -137,6 +138,7 @@ fn comes_before_time(command: &Command) -> bool {
         | Command::Transfer(_)
         | Command::Close(_)
         | Command::Open(_)
+        | Command::RemoveJob(_)
         | Command::SetPolicy(_)
         | Command::RaiseFeatureLevel(_)
         | Command::Merge(_)

@@ -18,7 +18,7 @@ use kunci_types::{AccessTokenKind, CloseFor, ClosureId, Reason, ResourceName, Re
 impl LockTable {
     /// The table of a new cluster that goes on at `revision`, made from this table of a backup.
     ///
-    /// Policy, access, closures and delays are kept. Waiters, sessions, logins and remembered requests are dropped. Leases
+    /// Policy, access, closures, delays and jobs are kept. Waiters, sessions, logins and remembered requests are dropped. Leases
     /// and keys end, and each leaves its resources closed for as long as one more renewal would have kept it. Keys without an
     /// end stay. So do the znodes that aren't ephemeral.
     ///
@@ -68,6 +68,7 @@ impl LockTable {
         let mut table = Self::of(head, without_logins(&self.access), RecordStore::default());
         let records = self.store.records();
         records.all_holdings().for_each(|holding| table.put_holding(&self.delay_of_holding(holding)));
+        records.jobs_from("").for_each(|job| table.store.put_job(job.restored(self.now())));
         for key in records.all_keys() {
             // A counter goes on at the new revision at least. So a later restore is ahead with its counters too, whatever its backup.
             let behind =

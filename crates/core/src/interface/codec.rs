@@ -10,6 +10,7 @@ mod cell_ids;
 mod command;
 pub(crate) mod head;
 pub(crate) mod import;
+pub(crate) mod job;
 pub(crate) mod key_record;
 mod key_reply;
 mod key_request;

@@ -162,6 +162,7 @@ impl UnappliedBounds {
             | Command::ForceRelease(_)
             | Command::Close(_)
             | Command::Open(_)
+            | Command::RemoveJob(_)
             | Command::TakeOver
             | Command::RaiseFeatureLevel(_)
             | Command::ChangeAccess(_) => {}

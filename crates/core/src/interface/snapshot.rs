@@ -10,6 +10,7 @@ use crate::interface::codec::access::write_change;
 use crate::interface::codec::cell::write_federation;
 use crate::interface::codec::head::write_head;
 use crate::interface::codec::import::write_imports;
+use crate::interface::codec::job::write_job;
 use crate::interface::codec::key_record::{write_key, write_session};
 use crate::interface::codec::migration::{write_migrations, write_moved_lease};
 use crate::interface::codec::record::{write_holding, write_outcome, write_waiter};
@@ -51,6 +52,7 @@ const NATIVE_SESSIONS: u8 = 9;
 const TREE_SESSIONS: u8 = 10;
 const ZNODES: u8 = 11;
 const MOVED_LEASES: u8 = 12;
+const JOBS: u8 = 13;
 
 /// The state at one instant. A snapshot shares the table's structure, so taking one is O(1); later changes copy only
 /// the pieces that they touch.
@@ -64,7 +66,7 @@ pub struct Snapshot {
     format: u8,
 }
 
-/// How many records of access, deadlines, waiters, outcomes, sessions with moved leases, and keys with znodes there are. A restore uses
+/// How many records of access, deadlines, waiters, outcomes, sessions with moved leases, and keys with znodes and jobs there are. A restore uses
 /// them to check that no chunk is missing.
 type RecordCounts = [u64; 6];
 
@@ -108,7 +110,7 @@ impl LockTable {
             waits,
             outcomes,
             self.session_count() + self.store.records().moved_leases.len() as u64,
-            self.key_count() + index.tree.written_count,
+            self.key_count() + index.tree.written_count + self.store.job_count(),
         ]
     }
 
@@ -171,6 +173,7 @@ impl Snapshot {
         let mut keys = self.records.all_keys();
         let (mut tree_sessions, mut znodes) = (self.records.tree_sessions(), self.records.znodes.written());
         let mut moved = Box::new(self.records.moved_leases.into_iter().map(|((id, _), lease)| (*id, lease)));
+        let mut jobs = self.records.jobs_from("");
         once(head.bytes)
             .chain(from_fn(move || fill(ACCESS, &mut access, |writer, change| write_change(writer, &change))))
             .chain(from_fn(move || fill(HOLDINGS, &mut holdings, write_holding)))
@@ -184,6 +187,7 @@ impl Snapshot {
             .chain(from_fn(move || fill(TREE_SESSIONS, &mut tree_sessions, write_tree_session)))
             .chain(from_fn(move || fill(ZNODES, &mut znodes, write_znode)))
             .chain(from_fn(move || fill(MOVED_LEASES, &mut moved, write_moved_lease)))
+            .chain(from_fn(move || fill(JOBS, &mut jobs, write_job)))
             .chain(once([END].to_vec()))
     }
 

@@ -21,7 +21,9 @@ impl View<'_> {
             let origin = Origin { caller: asked.caller.clone(), address: origin.address };
             return self.answer_keys(&asked.request, &origin).map(Reply::Keys);
         }
-        let Command::Acquire(acquire @ Acquire { wait: Wait::Try, .. }) = command else { return None };
+        let Command::Acquire(acquire @ Acquire { wait: Wait::Try, job: None, .. }) = command else {
+            return None;
+        };
         let refusal = self.refuse_try(acquire)?;
         Some(self.refusal_as_cell(command).unwrap_or(Reply::Acquire(AcquireReply::Refused(refusal))))
     }

@@ -83,6 +83,7 @@ impl CellCommand {
             Self::GiveUp(_) | Self::Inherit(_) | Self::JoinInPlace(..) | Self::NoteBackup(_) => {
                 FeatureLevel::RECOVERY
             }
+            Self::Migrate(MigrationCommand::Receive(part)) if part.has_jobs() => FeatureLevel::JOBS,
             Self::Migrate(MigrationCommand::Rejoin(..)) => FeatureLevel::REJOINING,
             Self::Migrate(_) | Self::Leave | Self::Retire => FeatureLevel::LIVE_MOVES,
             Self::Join(_, report) | Self::Learn(report)

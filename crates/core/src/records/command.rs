@@ -5,6 +5,7 @@ use crate::records::cell::CellCommand;
 use crate::records::feature_level::FeatureLevel;
 use crate::records::fingerprint::RetryFingerprint;
 use crate::records::import::ImportCommand;
+use crate::records::job::JobStart;
 use crate::records::key::KeyRequest;
 use crate::records::key::tree::{TreeAction, TreeRequest};
 use crate::records::merge::Merge;
@@ -39,6 +40,8 @@ pub enum Command {
     Close(CloseResources),
     /// Allow new grants again after a close.
     Open(OpenResources),
+    /// Remove the record of a job.
+    RemoveJob(ResourceName),
     /// Read and change keys or znodes, or begin, extend or end one of their sessions.
     Keys(AskKeys),
     /// Begin, keep or end a native session.
@@ -95,6 +98,7 @@ impl Command {
     pub fn feature_level(&self) -> FeatureLevel {
         match self {
             Self::Acquire(Acquire { lasts: LeaseLasts::UntilReleased, .. }) => FeatureLevel::LASTING_LEASES,
+            Self::Acquire(Acquire { job: Some(_), .. }) | Self::RemoveJob(_) => FeatureLevel::JOBS,
             Self::Session(_)
             | Self::Acquire(Acquire { session: Some(_), .. })
             | Self::Release(Release { session: Some(_), .. }) => FeatureLevel::SESSIONS,
@@ -146,6 +150,8 @@ pub struct Acquire {
     pub ttl: Option<Ttl>,
     /// Whether the lease needs renewals.
     pub lasts: LeaseLasts,
+    /// What makes it the start of a job. Its locks are exclusive then.
+    pub job: Option<JobStart>,
     /// What to do when the resource isn't free.
     pub wait: Wait,
     /// How long the resource stays closed should this lease expire or be forced.

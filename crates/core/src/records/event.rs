@@ -127,6 +127,8 @@ pub enum ResourceChange {
         token: FencingToken,
         /// How long the resource stays closed from now, in ms.
         closed_ms: Option<u64>,
+        /// How it has ended, if it was the run of a job.
+        run: Option<crate::records::job::RunOutcome>,
     },
     /// The lease expired.
     Expired {

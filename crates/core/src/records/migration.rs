@@ -136,9 +136,16 @@ pub(crate) enum ShardRecord {
     Waiter(Waiter),
     Key(KeyRecord),
     Znode(Znode),
+    /// The instant that it has last seen is the `now` of its part.
+    Job(crate::records::job::Job),
 }
 
 impl ShardPart {
+    /// A standby comes with its job.
+    pub(crate) fn has_jobs(&self) -> bool {
+        self.records.iter().any(|record| matches!(record, ShardRecord::Job(_)))
+    }
+
     /// The same part with all times so much later that none lies before the source's start. Only their distances from `now`
     /// count, and the target reads them as ordinary times.
     pub(crate) fn without_times_before_start(mut self) -> Self {
@@ -156,7 +163,7 @@ impl ShardRecord {
             Self::Holding(holding) => holding.lease().map(|lease| PastTime(lease.granted_at)),
             Self::Waiter(waiter) => Some(PastTime(waiter.since)),
             Self::Key(key) => Some(PastTime(key.created_at)),
-            Self::Znode(_) => None,
+            Self::Znode(_) | Self::Job(_) => None,
         }
     }
 
@@ -186,6 +193,7 @@ impl ShardRecord {
                 }
             }
             Self::Znode(znode) => znode.ends_at.iter_mut().for_each(end),
+            Self::Job(job) => end(&mut job.forget_at),
         }
     }
 }

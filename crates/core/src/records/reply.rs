@@ -77,6 +77,7 @@ pub enum Reply {
     Transfer(TransferReply),
     Close(CloseReply),
     Open(OpenReply),
+    RemoveJob(crate::records::job::RemoveJobReply),
     /// To a request about keys.
     Keys(Result<KeyReply, KeyRefusal>),
     /// To a command about native sessions.

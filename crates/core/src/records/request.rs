@@ -65,6 +65,14 @@ pub(crate) struct Waiter {
     pub(crate) until: ClusterTime,
     pub(crate) attachment: Attachment,
     pub(crate) returnable: Returnable,
+    pub(crate) role: WaiterRole,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WaiterRole {
+    Plain,
+    /// The start of a job. Its lease is a run, and it leaves when the job is done.
+    Standby,
 }
 
 /// Whether a client that lost its call can come back with the request id.

@@ -30,6 +30,8 @@ const IN_SESSION_BYTES: u64 = 96;
 const KEY_BYTES: u64 = 896;
 /// A znode and its places in the indexes, without texts. An ephemeral one counts as a key too.
 const ZNODE_BYTES: u64 = 512;
+/// A job and its places in the indexes, without texts.
+const JOB_BYTES: u64 = 896;
 /// How often a name may be stored: in the record, in its namespace's usage counter, and in an index key left by an earlier
 /// record.
 const NAME_COPIES: u64 = 3;
@@ -65,6 +67,11 @@ pub(crate) fn of_waiter(terms: &LeaseTerms) -> u64 {
 /// both.
 pub(crate) fn of_key(name: &ResourceName) -> u64 {
     KEY_BYTES + (KeyValue::BYTES_MAX + Owner::BYTES_MAX + CallerName::BYTES_MAX) as u64 + of_name(name)
+}
+
+/// The record of a job, with the longest owners of its three runs.
+pub(crate) fn of_job(name: &ResourceName) -> u64 {
+    JOB_BYTES + 3 * Owner::BYTES_MAX as u64 + of_name(name)
 }
 
 /// What a value adds to [`of_key`].

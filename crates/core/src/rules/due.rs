@@ -37,10 +37,11 @@ use kunci_types::{ClosureId, ClusterTime, FencingToken, ResourceName};
 impl LockTable {
     /// The next instant at which time alone changes something; `None` while nothing is pending.
     pub fn next_deadline(&self) -> Option<ClusterTime> {
-        self.next_change().into_iter().chain(self.next_forgetting()).min()
+        let of_job = self.store.index().job_deadlines.first().map(|(at, _)| *at);
+        self.next_change().into_iter().chain(self.next_forgetting()).chain(of_job).min()
     }
 
-    /// The next deadline, ignoring those at which ended requests are forgotten, since that affects no other request.
+    /// The next deadline, ignoring those at which ended requests and idle jobs are forgotten, since that affects no other request.
     pub(crate) fn next_change(&self) -> Option<ClusterTime> {
         let (head, index) = (&self.head, self.store.index());
         let deadlines = [
@@ -120,6 +121,12 @@ impl LockTable {
             effects.step();
             self.access.remove_token(id);
             self.access.revision = self.add_event(effects, EventKind::AccessChanged);
+        }
+        while let Some((at, name)) = self.store.index().job_deadlines.first()
+            && *at <= now
+            && budget.take()
+        {
+            self.forget_job(&name.clone());
         }
         while self.next_forgetting().is_some_and(|at| at <= now) && budget.take() {
             self.store.pop_outcome();
@@ -210,7 +217,9 @@ impl LockTable {
             Command::Release(release) => (slice::from_ref(&release.resource), None),
             Command::ForceRelease(force) => (slice::from_ref(&force.resource), None),
             Command::Transfer(transfer) => (slice::from_ref(&transfer.resource), None),
-            Command::Open(OpenResources::Resource(resource)) => (slice::from_ref(resource), None),
+            Command::Open(OpenResources::Resource(resource)) | Command::RemoveJob(resource) => {
+                (slice::from_ref(resource), None)
+            }
             Command::Keys(asked) => return self.catch_up_keys(effects, &asked.request),
             Command::Session(
                 SessionCommand::End(SessionClaim { id, .. }) | SessionCommand::Force { id, .. },

@@ -43,6 +43,18 @@ pub(crate) enum LeaseEnding<'a> {
     Transferred(&'a Owner),
 }
 
+impl LeaseEnding<'_> {
+    const fn name(self) -> LeaseEnd {
+        match self {
+            Self::Released(_) => LeaseEnd::Released,
+            Self::Expired => LeaseEnd::Expired,
+            Self::Forced(_) => LeaseEnd::Forced,
+            Self::Abandoned => LeaseEnd::Abandoned,
+            Self::Transferred(_) => LeaseEnd::Transferred,
+        }
+    }
+}
+
 impl LockTable {
     /// A current lease as it is reported to its holder.
     pub(crate) fn grant_of(&self, holding: &Holding, repeated: Repeated) -> Grant {
@@ -112,6 +124,9 @@ impl LockTable {
         assert!(token.revision() <= self.head.revision, "the token {token} could be granted again");
         let holding = Holding { terms, token, until, kind: HoldingKind::Lease(lease) };
         self.enter_lease(&holding);
+        if let LeaseBeginning::Transferred(old) = beginning {
+            self.transfer_run(old, &holding);
+        }
         self.grant_of(&holding, Repeated::No)
     }
 
@@ -164,7 +179,9 @@ impl LockTable {
         ending: LeaseEnding<'_>,
     ) {
         let (now, token, terms) = (self.now(), holding.token, &holding.terms);
-        let delay = delay_after(holding, ending, now);
+        let how = ending.name();
+        let run = self.end_run(holding, how, matches!(ending, LeaseEnding::Released(Some(_))));
+        let delay = delay_after(holding, ending, run.and_then(|run| run.done_until), now);
         if matches!(ending, LeaseEnding::Expired | LeaseEnding::Forced(_)) {
             let closed_until = delay.as_ref().map_or(now, |delay| delay.until);
             assert!(
@@ -172,22 +189,18 @@ impl LockTable {
                 "the lock-delay of token {token} is cut short"
             );
         }
-        let (how, change) = match ending {
+        let change = match ending {
             LeaseEnding::Released(_) => {
                 let closed_ms = delay.as_ref().map(|delay| delay.until.ms_since(now));
-                (LeaseEnd::Released, ResourceChange::Released { token, closed_ms })
+                ResourceChange::Released { token, closed_ms, run: run.map(|run| run.outcome) }
             }
             LeaseEnding::Expired => {
                 let is_at_hold_limit = (holding.current().hold_until..=now).contains(&holding.until);
-                (LeaseEnd::Expired, ResourceChange::Expired { token, is_at_hold_limit })
+                ResourceChange::Expired { token, is_at_hold_limit }
             }
-            LeaseEnding::Forced(reason) => {
-                (LeaseEnd::Forced, ResourceChange::Forced { token, reason: reason.clone() })
-            }
-            LeaseEnding::Abandoned => (LeaseEnd::Abandoned, ResourceChange::Abandoned { token }),
-            LeaseEnding::Transferred(to) => {
-                (LeaseEnd::Transferred, ResourceChange::Transferred { token, to: to.clone() })
-            }
+            LeaseEnding::Forced(reason) => ResourceChange::Forced { token, reason: reason.clone() },
+            LeaseEnding::Abandoned => ResourceChange::Abandoned { token },
+            LeaseEnding::Transferred(to) => ResourceChange::Transferred { token, to: to.clone() },
         };
         let held = Span { ms: PastTime(holding.current().granted_at).age_ms(now), of: SpanOf::Lease(how) };
         self.add_events(effects, terms, &change, Some(held));
@@ -198,6 +211,7 @@ impl LockTable {
         );
         let end = RequestEnd::Lease { how, token, lease: hash_of_lease(terms.lease_id) };
         self.store.set_request(&terms.request, RequestState::Ended(OutcomeRecord::of(terms, now, end)));
+        self.settle_standbys(effects, holding, run, delay.as_ref());
         #[cfg(kunci_inject)]
         if crate::injected::is(crate::injected::Bug::ExpiredLeasesCount) && how == LeaseEnd::Expired {
             self.store.count_again(&terms.request);
@@ -206,14 +220,20 @@ impl LockTable {
 }
 
 /// The delay that keeps a lease's resources closed after its end: its lock-delay if the holder may still be working, or the time
-/// that its release asks for.
-fn delay_after(holding: &Holding, ending: LeaseEnding<'_>, now: ClusterTime) -> Option<Holding> {
+/// that its release asks for, or for which its job is done.
+fn delay_after(
+    holding: &Holding,
+    ending: LeaseEnding<'_>,
+    done_until: Option<ClusterTime>,
+    now: ClusterTime,
+) -> Option<Holding> {
     let (until, kind) = match ending {
         LeaseEnding::Expired | LeaseEnding::Forced(_) => {
             (now.plus_ms(holding.terms.lock_delay.as_ms()), HoldingKind::LockDelay)
         }
         LeaseEnding::Released(close_for) => {
-            (PastTime(holding.current().granted_at).plus_ms(close_for?.as_ms()), HoldingKind::StaysClosed)
+            let asked = PastTime(holding.current().granted_at).plus_ms(close_for?.as_ms());
+            (done_until.map_or(asked, |until| until.max(asked)), HoldingKind::StaysClosed)
         }
         LeaseEnding::Abandoned | LeaseEnding::Transferred(_) => return None,
     };

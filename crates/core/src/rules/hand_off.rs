@@ -12,6 +12,7 @@ use crate::broken::broken;
 use crate::records::feature_level::FeatureLevel;
 use crate::records::key::KeyView;
 use crate::records::reply::AcquireReply;
+use crate::records::request::WaiterRole;
 use crate::records::session::SessionEnding;
 use crate::records::znode::parent_of;
 use crate::records::znode::recipe::semaphore_of;
@@ -101,7 +102,11 @@ impl LockTable {
             let beginning = LeaseBeginning::Acquired { attempt, waited_since: Some(waiter.since) };
             assert!(waiter.until > self.now(), "a waiter for {resource} is granted after its wait is over");
             let asked = (waiter.terms.lease_id, waiter.terms.locks.mode(), waiter.terms.session);
+            let job = (waiter.role == WaiterRole::Standby).then(|| waiter.terms.locks.first().clone());
             let grant = self.begin_lease(effects, waiter.terms, beginning);
+            if let Some(job) = job {
+                self.begin_run(&job, grant.token);
+            }
             assert!(
                 (grant.lease_id, grant.mode, grant.session.map(|session| session.id)) == asked,
                 "a waiter for {resource} gets another lease than it asked for"
@@ -118,10 +123,15 @@ impl LockTable {
     /// Serves the queues of all resources whose names are `from` or later. If they are too many for one entry, the next entries
     /// continue. New requests can't overtake the waiters meanwhile, since the waiters are first in their queues.
     pub(crate) fn hand_off_from(&mut self, effects: &mut Effects, from: &str) {
+        self.plan_hand_offs_from(from);
+        self.continue_hand_offs(effects);
+    }
+
+    /// As [`Self::hand_off_from`], but leaves all queues to the next entries.
+    pub(crate) fn plan_hand_offs_from(&mut self, from: &str) {
         if self.head.pending_hand_off.as_ref().is_none_or(|pending| from < pending.as_str()) {
             self.head.pending_hand_off = Some(ResourceName::from_log(from));
         }
-        self.continue_hand_offs(effects);
     }
 
     pub(crate) fn continue_hand_offs(&mut self, effects: &mut Effects) {

@@ -164,6 +164,14 @@ impl LockTable {
         self.check_bytes(slice::from_ref(terms.locks.first()), terms.source, bytes)
     }
 
+    pub(crate) fn check_room_for_job(
+        &self,
+        name: &ResourceName,
+        source: Option<ClientNetwork>,
+    ) -> Result<(), OverLimit> {
+        self.check_bytes(slice::from_ref(name), source, state_bytes::of_job(name))
+    }
+
     fn check_bytes(
         &self,
         names: &[ResourceName],

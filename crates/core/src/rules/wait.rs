@@ -2,6 +2,7 @@
 
 use crate::records::event::{ResourceChange, Span, SpanOf};
 use crate::records::head::ReturnPeriod;
+use crate::records::job::JobRefusal;
 use crate::records::outcome::{OutcomeRecord, RequestEnd};
 use crate::records::past::PastTime;
 use crate::records::reply::{AcquireRefusal, AcquireReply, Repeated, WaitEnd};
@@ -24,6 +25,8 @@ pub(crate) enum WaitFailure {
     SessionEnded(SessionEnd),
     /// The request is forgotten, so that another cell can take it.
     Moving,
+    /// A standby has nothing left to do. It is forgotten, so its retry is decided by how the job stands then.
+    Job(JobRefusal),
 }
 
 impl WaitFailure {
@@ -44,7 +47,7 @@ impl LockTable {
         let (now, terms) = (self.now(), &waiter.terms);
         let (change, how, end) = match failure {
             WaitFailure::TimedOut => (ResourceChange::TimedOut, WaitEnd::TimedOut, RequestEnd::TimedOut),
-            WaitFailure::Cancelled | WaitFailure::SessionEnded(_) => {
+            WaitFailure::Cancelled | WaitFailure::SessionEnded(_) | WaitFailure::Job(_) => {
                 (ResourceChange::Cancelled, WaitEnd::Cancelled, RequestEnd::Cancelled)
             }
             WaitFailure::Dropped | WaitFailure::Moving => {
@@ -58,7 +61,7 @@ impl LockTable {
             Some(Span { ms: PastTime(waiter.since).age_ms(now), of: SpanOf::Wait(how) }),
         );
         let state = match (waiter.returnable, waiter.attempt()) {
-            _ if matches!(failure, WaitFailure::Moving) => RequestState::Forgotten,
+            _ if matches!(failure, WaitFailure::Moving | WaitFailure::Job(_)) => RequestState::Forgotten,
             (Returnable::No, None) => RequestState::Forgotten,
             (Returnable::Yes, _) | (_, Some(_)) => RequestState::Ended(OutcomeRecord::of(terms, now, end)),
         };
@@ -67,6 +70,7 @@ impl LockTable {
             let refusal = match failure {
                 WaitFailure::SessionEnded(how) => AcquireRefusal::Session(SessionFault::Ended(how)),
                 WaitFailure::Moving => AcquireRefusal::Moving,
+                WaitFailure::Job(refusal) => AcquireRefusal::Job(refusal),
                 WaitFailure::TimedOut | WaitFailure::Cancelled | WaitFailure::Dropped => {
                     end.refusal(Repeated::No)
                 }

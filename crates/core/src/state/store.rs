@@ -8,6 +8,7 @@
 
 mod deadlines;
 mod index;
+mod jobs;
 mod key_index;
 mod outcome_index;
 mod session_index;
@@ -18,6 +19,7 @@ pub(crate) mod usage;
 use crate::broken::broken;
 use crate::maps::{NameTrie, SharedVec};
 use crate::records::holding::{Holding, Holdings};
+use crate::records::job::Job;
 use crate::records::key::record::KeyRecord;
 use crate::records::migration::MovedLease;
 use crate::records::occupants::Occupants;
@@ -68,6 +70,7 @@ pub(crate) struct StoredRecords {
     pub(crate) requests: SharedVec<RequestRecord>,
     pub(crate) outcomes: OutcomeQueue,
     pub(crate) znodes: Znodes,
+    jobs: NameTrie<ResourceName, Arc<Job>>,
 }
 
 /// What is to be remembered of a request.
@@ -437,6 +440,7 @@ impl StoredRecords {
         keys.for_each(|key| index.replace_key(None, Some(key)));
         self.all_sessions().for_each(|session| index.replace_session(None, Some(session)));
         self.znodes.written().for_each(|znode| index.replace_znode(None, Some(znode)));
+        self.jobs_from("").for_each(|job| index.job(job, Delta::In));
         self.requests.iter().for_each(|(_, record)| index.request(record, Delta::In));
         self.outcomes.iter().for_each(|outcome| index.usage.outcome(&outcome, Delta::In));
         index

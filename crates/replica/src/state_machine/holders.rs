@@ -206,7 +206,7 @@ mod tests {
         let expired = happened(ResourceChange::Expired { token: token(1), is_at_hold_limit: false });
         holders.tell(
             &[
-                happened(ResourceChange::Released { token: token(2), closed_ms: None }),
+                happened(ResourceChange::Released { token: token(2), closed_ms: None, run: None }),
                 expired.clone(),
                 expired,
             ],

@@ -79,7 +79,9 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         Command::Transfer(transfer) => (Action::Transfer, of_transfer(transfer)),
         Command::Close(close) => (Action::Close, of_scope(&close.scope)),
         Command::Open(OpenResources::Closure { scope, .. }) => (Action::Open, of_scope(scope)),
-        Command::Open(OpenResources::Resource(resource)) => (Action::Open, Subject::of(resource)),
+        Command::Open(OpenResources::Resource(resource)) | Command::RemoveJob(resource) => {
+            (Action::Open, Subject::of(resource))
+        }
         Command::Keys(asked) => (Action::Acquire, Subject::of(asked.request.first_written()?)),
         Command::Session(command) => of_session_command(command),
         Command::SetPolicy(_) => (Action::Policy, Subject::NONE),

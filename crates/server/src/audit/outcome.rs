@@ -99,6 +99,10 @@ fn not_granted(refusal: &AcquireRefusal) -> Option<DenialReason> {
         },
         AcquireRefusal::OtherMode { .. } => DenialReason::of(Code::OtherMode),
         AcquireRefusal::TimedOut(Repeated::Yes) | AcquireRefusal::Cancelled(Repeated::Yes) => return None,
+        AcquireRefusal::Job(kunci_core::job::JobRefusal::Done { .. }) => DenialReason::of(Code::Done),
+        AcquireRefusal::Job(kunci_core::job::JobRefusal::AttemptsUsed { .. }) => {
+            DenialReason::of(Code::AttemptsUsed)
+        }
         AcquireRefusal::TimedOut(Repeated::No) => DenialReason::of(Code::TimedOut),
         AcquireRefusal::Cancelled(Repeated::No) => DenialReason::of(Code::Cancelled),
         // Only a waiter gets this, and its event has the record.

@@ -89,6 +89,7 @@ fn acquire(resource: &ResourceName, number: u64, wait: Wait) -> Command {
         owner,
         request_id: RequestId::parse(&format!("secret-{number}")).unwrap(),
         lasts: LeaseLasts::ForTtl,
+        job: None,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(Ttl::from_ms(60_000)),
         wait,

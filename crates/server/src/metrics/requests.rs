@@ -120,7 +120,12 @@ impl RequestOutcome {
     /// The outcome for an error with this code.
     pub(crate) const fn refused(code: Code) -> Self {
         match code {
-            Code::Held | Code::LockDelay | Code::Closed | Code::WaitersAhead => Self::Refused,
+            Code::Held
+            | Code::LockDelay
+            | Code::Closed
+            | Code::WaitersAhead
+            | Code::Done
+            | Code::AttemptsUsed => Self::Refused,
             Code::TimedOut => Self::TimedOut,
             Code::Cancelled | Code::Superseded => Self::Cancelled,
             Code::LeaseEnded | Code::NotHolder => Self::Lost,

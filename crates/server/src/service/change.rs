@@ -8,6 +8,7 @@ use crate::trace;
 use kunci_api::wire::{AcquireArguments, Cancelled, ReleaseArguments, SessionProof, TransferArguments};
 use kunci_core::FeatureLevel;
 use kunci_core::command::{Acquire, Cancel, Command, LeaseLasts, Release, RequestIdFrom, Transfer};
+use kunci_core::job::JobStart;
 use kunci_core::reply::NotHolder;
 use kunci_replica::Decision;
 use kunci_types::{Caller, CloseFor, RequestId, ResourceName, ResourceScope, Ttl, Wait};
@@ -67,7 +68,11 @@ impl Service {
         if let Some(close_for) = change.policy_check() {
             return Changed::Refused(self.check_close(close_for, &admitted).await);
         }
-        let (command, submission) = change.command(&admitted, &mut random);
+        let time_of_day_ms = match self.time_of_day_for(slice::from_ref(&change)).await {
+            Ok(ms) => ms,
+            Err(refused) => return change.unadmitted(&mut random).refused(refused),
+        };
+        let (command, submission) = change.command(&admitted, &mut random, time_of_day_ms);
         let position = |decisions: &Vec<Decision>| match decisions.first()? {
             Decision::Granted(answer, _) => Some(answer.position.to_string()),
             Decision::Replied(answer) => Some(answer.position.to_string()),
@@ -88,7 +93,10 @@ impl Service {
         from: &CallSource,
     ) -> Vec<Result<Changed, Box<Change>>> {
         let random = RandomBlock::draw(changes.iter().map(Change::random_bytes).sum());
-        let (Some(batch), Ok(mut random)) = (self.admit_batch(from), random) else {
+        let time_of_day_ms = self.time_of_day_for(&changes).await;
+        let (Some(batch), Ok(mut random), Ok(time_of_day_ms)) =
+            (self.admit_batch(from), random, time_of_day_ms)
+        else {
             return changes.into_iter().map(|change| Err(Box::new(change))).collect();
         };
         let mut commands = Vec::with_capacity(changes.len());
@@ -100,7 +108,7 @@ impl Service {
             if !self.admits_at_once(&batch, kind, scopes) {
                 return Err(Box::new(change));
             }
-            let (command, submission) = change.command(&batch.admitted, &mut random);
+            let (command, submission) = change.command(&batch.admitted, &mut random, time_of_day_ms);
             commands.push(command);
             Ok(submission)
         });
@@ -111,6 +119,13 @@ impl Service {
         let mut decisions = decisions.into_iter();
         let mut changed = |submission| self.answer_change(submission, decisions.next(), &batch.admitted);
         submissions.into_iter().map(|submission| submission.map(&mut changed)).collect()
+    }
+
+    /// The time of day, if one of these changes starts a job. Other changes never wait for it.
+    async fn time_of_day_for(&self, changes: &[Change]) -> Result<u64, Box<Refused>> {
+        let is_start =
+            |change: &Change| matches!(change, Change::Acquire(asked, ..) if asked.schedule.is_some());
+        if changes.iter().any(is_start) { self.time_of_day_ms().await } else { Ok(0) }
     }
 
     /// Answers a release that only asks about its closing time. The usual answer isn't counted as a refusal.
@@ -174,10 +189,15 @@ impl Change {
     }
 
     /// The command, and what its answer needs.
-    fn command(self, admitted: &AdmittedCall, random: &mut RandomBlock) -> (Command, Submission) {
+    fn command(
+        self,
+        admitted: &AdmittedCall,
+        random: &mut RandomBlock,
+        time_of_day_ms: u64,
+    ) -> (Command, Submission) {
         match self {
             Self::Acquire(
-                AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata },
+                AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata, schedule },
                 drawn,
                 session,
             ) => {
@@ -195,6 +215,7 @@ impl Change {
                     request_id_from,
                     ttl,
                     lasts: LeaseLasts::ForTtl,
+                    job: schedule.map(|schedule| JobStart { schedule, time_of_day_ms }),
                     wait,
                     lock_delay,
                     metadata,
@@ -205,7 +226,8 @@ impl Change {
                 (Command::Acquire(acquire), submission)
             }
             Self::AcquireUntilReleased(asked) => {
-                let (mut command, submission) = Self::Acquire(asked, None, None).command(admitted, random);
+                let (mut command, submission) =
+                    Self::Acquire(asked, None, None).command(admitted, random, time_of_day_ms);
                 if let Command::Acquire(acquire) = &mut command {
                     acquire.lasts = LeaseLasts::UntilReleased;
                 }

@@ -14,6 +14,7 @@ use kunci_api::wire::{
     Code, LIMIT_LEASES_PER_SESSION, LIMIT_WAITERS_PER_SESSION, ModeFields, Problem, REASON_UNRELEASED,
 };
 use kunci_core::cell::{CLOSED_RANGE_ID, RESTORE_CLOSURE};
+use kunci_core::job::JobRefusal;
 use kunci_core::reply::{AcquireRefusal, HeldBy, LeaseEnd, NotHolder, Obstacle, OverLimit, Repeated};
 use kunci_replica::{LogAnswer, Position, Refusal};
 use kunci_types::{
@@ -61,12 +62,28 @@ pub(super) fn undecided(refusal: Refusal) -> Problem {
     Problem::new(code, refusal.to_string())
 }
 
+fn job(refusal: JobRefusal) -> Problem {
+    let (code, detail, again_in_ms) = match refusal {
+        JobRefusal::Done { again_in_ms } => (Code::Done, "the job is done".to_owned(), again_in_ms),
+        JobRefusal::AttemptsUsed { attempts: 1, again_in_ms } => {
+            (Code::AttemptsUsed, "the job's only attempt in this period has failed".to_owned(), again_in_ms)
+        }
+        JobRefusal::AttemptsUsed { attempts, again_in_ms } => (
+            Code::AttemptsUsed,
+            format!("the job's {attempts} attempts in this period have failed"),
+            again_in_ms,
+        ),
+    };
+    Problem { remaining_ms: Some(again_in_ms), ..Problem::new(code, detail) }
+}
+
 /// The error for a refused acquire. `only` is the resource of a call that names just one, which the error needn't repeat.
 pub(super) fn acquire(refusal: &AcquireRefusal, only: Option<&ResourceName>) -> Problem {
     match refusal {
         AcquireRefusal::Blocked { resource, by } => {
             Problem { resource: (only != Some(resource)).then(|| resource.to_string()), ..obstacle(by) }
         }
+        AcquireRefusal::Job(refusal) => job(*refusal),
         AcquireRefusal::OtherMode { in_force } => other_mode(*in_force),
         AcquireRefusal::TimedOut(is_repeated) => repeated(Problem::timed_out(), *is_repeated),
         AcquireRefusal::Cancelled(is_repeated) => repeated(Problem::cancelled(), *is_repeated),

@@ -132,7 +132,10 @@ fn change_body(change: &ResourceChange, body: EventBody) -> EventBody {
             (token, EventBody { fence_epoch, ttl_ms: Some(*ttl_ms), ..body })
         }
         ResourceChange::Changed { token, ttl_ms } => (token, EventBody { ttl_ms: Some(*ttl_ms), ..body }),
-        ResourceChange::Released { token, closed_ms } => (token, EventBody { closed_ms: *closed_ms, ..body }),
+        ResourceChange::Released { token, closed_ms, run } => (
+            token,
+            EventBody { closed_ms: *closed_ms, reason: run.map(|run| run.as_str().to_owned()), ..body },
+        ),
         ResourceChange::Expired { token, is_at_hold_limit } => {
             (token, EventBody { reason: is_at_hold_limit.then(|| REASON_HOLD_LIMIT.to_owned()), ..body })
         }

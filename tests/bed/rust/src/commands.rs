@@ -15,6 +15,7 @@ pub fn acquire(number: u64) -> Acquire {
         owner,
         request_id: RequestId::parse(&number.to_string()).unwrap(),
         lasts: LeaseLasts::ForTtl,
+        job: None,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(Ttl::from_ms(600_000)),
         wait: Wait::Try,

@@ -48,6 +48,8 @@ fn outages(code: Code) -> Vec<Outage> {
         // One resource or namespace.
         | Code::Held
         | Code::LockDelay
+        | Code::Done
+        | Code::AttemptsUsed
         | Code::WaitersAhead
         | Code::OtherMode
         | Code::OtherCluster

@@ -114,7 +114,7 @@ impl CommandKind {
             Command::Transfer(_) => Self::Transfer,
             Command::Close(_) => Self::Close,
             Command::Open(OpenResources::Closure { .. }) => Self::OpenClosure,
-            Command::Open(OpenResources::Resource(_)) => Self::OpenResource,
+            Command::Open(OpenResources::Resource(_)) | Command::RemoveJob(_) => Self::OpenResource,
             Command::Keys(asked) => Self::of_keys(&asked.request),
             Command::Session(SessionCommand::Begin(_)) => Self::BeginSession,
             Command::Session(SessionCommand::Keep(_)) => Self::KeepSession,

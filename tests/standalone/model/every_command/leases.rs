@@ -45,6 +45,7 @@ impl RandomHistory {
             owner,
             request_id: self.new_request_id(),
             lasts: if is_until_released { LeaseLasts::UntilReleased } else { LeaseLasts::ForTtl },
+            job: None,
             request_id_from: if random.one_in(8) { RequestIdFrom::Server } else { RequestIdFrom::Client },
             ttl: (session.is_none() && !is_until_released).then(|| random.ttl()),
             wait: Wait::from_ms(random.below(2) * random.duration_ms()),

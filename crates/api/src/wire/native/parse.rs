@@ -130,15 +130,20 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<ParsedReques
             ms => WaitFor::UpToMs(ms),
         },
     };
-    let [id, given, delay, word, permits, also, session, secret, meta] =
-        fields.named(["req", "owner", "delay", "mode", "permits", "also", "session", "secret", "meta"])?;
+    let [id, given, delay, word, permits, also, session, secret, meta, every, attempts, at_least] = fields
+        .named([
+            "req", "owner", "delay", "mode", "permits", "also", "session", "secret", "meta", "every",
+            "attempts", "at_least",
+        ])?;
     let session = named_proof(session, secret)?;
     if session.is_some() && ttl.is_some() {
         return Err(value("lease_s", &TTL_BESIDE_SESSION));
     }
     let delay = delay.map(|raw| ms("delay", raw)).transpose()?.unwrap_or(0);
+    let locks = locks(key.clone(), mode(word, permits)?, also)?;
     let acquire = Acquire {
-        locks: locks(key.clone(), mode(word, permits)?, also)?,
+        schedule: schedule(&locks, every, attempts, at_least)?,
+        locks,
         key,
         ttl,
         wait,
@@ -147,6 +152,23 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<ParsedReques
         lock_delay: LockDelay::from_ms(delay),
     };
     Ok((Request::Acquire(acquire), session, meta.map(metadata).transpose()?))
+}
+
+fn schedule(
+    locks: &LockSet,
+    every: Option<&str>,
+    attempts: Option<&str>,
+    at_least: Option<&str>,
+) -> Result<Option<kunci_types::Schedule>, LineFault> {
+    let attempts = attempts.map(|raw| raw.parse().map_err(|_| value("attempts", &"expected a whole number")));
+    let (every, at_least) = (every.map(|raw| ms("every", raw)), at_least.map(|raw| ms("at_least", raw)));
+    kunci_types::Schedule::new(locks, every.transpose()?, attempts.transpose()?, at_least.transpose()?)
+        .map_err(|error| {
+            value(
+                crate::wire::acquire::schedule_field(error, ["every", "attempts", "at_least", "mode"]),
+                &error,
+            )
+        })
 }
 
 fn metadata(raw: &str) -> Result<Metadata, LineFault> {
@@ -172,8 +194,11 @@ fn locks(key: ResourceName, mode: LockMode, also: Option<&str>) -> Result<LockSe
 
 fn release(key: ResourceName, mut fields: LineFields<'_>) -> Result<ParsedRequest, LineFault> {
     let proof = proof(fields.expect("lease_id")?)?;
-    let [close, session, secret] = fields.named(["close", "session", "secret"])?;
-    let close_for = close.map(|raw| ms("close", raw)).transpose()?.map(CloseFor::from_ms);
+    let [close, done, session, secret] = fields.named(["close", "done", "session", "secret"])?;
+    if done.is_some_and(|raw| raw != "true") {
+        return Err(value("done", &"expected true; leave the field out after a failure"));
+    }
+    let close_for = close.map(|raw| ms("close", raw)).transpose()?.or(done.map(|_| 0)).map(CloseFor::from_ms);
     Ok((Request::Release { key, proof, close_for }, named_proof(session, secret)?, None))
 }
 

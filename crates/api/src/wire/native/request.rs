@@ -64,11 +64,12 @@ impl Op {
         match self {
             Self::Acquire => {
                 "A <key> <lease_s or -> <wait_s> [req=<id>] [owner=<id>] [delay=<s>] [meta=<base64url>] \
-                 [mode=shared or permits=<k>/<n> or also=<key>,<key>] [session=<id> secret=<secret>] [#<n>]"
+                 [mode=shared or permits=<k>/<n> or also=<key>,<key>] [every=<s> attempts=<n> or at_least=<s>] \
+                 [session=<id> secret=<secret>] [#<n>]"
             }
             Self::Renew => "N <key> <lease_id> [lease_s] [#<n>]",
             Self::Release => {
-                "R <key> <lease_id or token=<n>,owner=<id>> [close=<s>] [session=<id> secret=<secret>] [#<n>]"
+                "R <key> <lease_id or token=<n>,owner=<id>> [close=<s> or done=true] [session=<id> secret=<secret>] [#<n>]"
             }
             Self::Cancel => "C <key> <request_id> [owner=<id>] [#<n>]",
             Self::Transfer => "X <key> <lease_id> [lease_s] owner=<id> [caller=<name>] [req=<id>] [#<n>]",
@@ -184,6 +185,8 @@ pub struct Acquire {
     pub owner: Option<Owner>,
     /// How long the resource gets no new lease after this one expires or an operator ends it.
     pub lock_delay: LockDelay,
+    /// What makes it the start of a job.
+    pub schedule: Option<kunci_types::Schedule>,
 }
 
 /// What an acquire does when it can't have the resource at once.
@@ -330,6 +333,15 @@ impl Writer<'_> {
         if acquire.lock_delay.as_ms() > 0 {
             self.seconds(" delay=", acquire.lock_delay.as_ms());
         }
+        match acquire.schedule {
+            Some(kunci_types::Schedule::Every { period_ms, attempts }) => {
+                self.seconds(" every=", period_ms);
+                let is_default = attempts == kunci_types::Schedule::ATTEMPTS_DEFAULT;
+                self.text_if(" attempts=", (!is_default).then(|| attempts.to_string()).as_deref());
+            }
+            Some(kunci_types::Schedule::AtLeast(ms)) => self.seconds(" at_least=", ms),
+            None => {}
+        }
         match acquire.locks.mode() {
             LockMode::Exclusive => {}
             LockMode::Shared => self.word("mode=shared"),
@@ -349,8 +361,10 @@ impl Writer<'_> {
                 self.text(",owner=", owner.as_str());
             }
         }
-        if let Some(close_for) = close_for {
-            self.seconds(" close=", close_for.as_ms());
+        match close_for.map(CloseFor::as_ms) {
+            Some(0) => self.text_if(" done=", Some("true")),
+            Some(ms) => self.seconds(" close=", ms),
+            None => {}
         }
     }
 

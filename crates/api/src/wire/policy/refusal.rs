@@ -15,6 +15,8 @@ impl From<OutOfPolicy> for Problem {
             "wait" => (Some("waitTimeoutMs"), None, Some("waitMsMax")),
             "lock-delay" => (Some("lockDelayMs"), None, Some("lockDelayMsMax")),
             "closing time" => (Some("closeMs"), None, Some("closeMsMax")),
+            "period" => (Some("everyMs"), None, Some("closeMsMax")),
+            "time for which a job stays done" => (Some("atLeastMs"), None, Some("closeMsMax")),
             "closure" => (Some("forMs"), None, None),
             "life of a key" => (Some("keyLifeMsMax"), None, Some("keyLifeMsMax")),
             "total hold of a key" => (Some("keyHoldMsMax"), None, Some("keyHoldMsMax")),

@@ -101,6 +101,7 @@ fn request(record: &str) -> Request {
     let ttl = ms("ttl_ms").map(Ttl::from_ms);
     match record.split(" | ").next().unwrap() {
         "acquire" => Request::Acquire(Acquire {
+            schedule: None,
             key: key(),
             locks: locks(record),
             ttl,

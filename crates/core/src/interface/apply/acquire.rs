@@ -5,7 +5,7 @@ use crate::records::event::ResourceChange;
 use crate::records::feature_level::FeatureLevel;
 use crate::records::outcome::OutcomeRecord;
 use crate::records::reply::{AcquireRefusal, AcquireReply, Repeated};
-use crate::records::request::{Attachment, LeaseTerms, RequestRecord, Returnable, Waiter};
+use crate::records::request::{Attachment, LeaseTerms, RequestRecord, Returnable, Waiter, WaiterRole};
 use crate::records::request_key::RequestKey;
 use crate::rules::effects::Effects;
 use crate::rules::grant::LeaseBeginning;
@@ -88,9 +88,12 @@ impl LockTable {
         if let Some(in_force) = self.other_mode(&acquire.locks) {
             return Err(AcquireRefusal::OtherMode { in_force });
         }
+        let source = address.map(ClientNetwork::of);
+        let standby_ms =
+            acquire.job.map(|start| self.admit_start(effects, acquire, &start, source)).transpose()?;
         let wait_ms = match (self.first_blocked(&request, &acquire.locks), acquire.wait) {
             (None, _) => None,
-            (Some(_), Wait::UpToMs(wait_ms)) => Some(wait_ms),
+            (Some(_), Wait::UpToMs(wait_ms)) => Some(wait_ms.min(standby_ms.unwrap_or(u64::MAX))),
             (Some(resource), Wait::Try) => {
                 return Err(AcquireRefusal::Blocked {
                     resource: resource.clone(),
@@ -108,7 +111,7 @@ impl LockTable {
             lock_delay: acquire.lock_delay,
             metadata: acquire.metadata.clone(),
             lease_id: acquire.lease_id,
-            source: address.map(ClientNetwork::of),
+            source,
             address,
         });
         let reply = if let Some(wait_ms) = wait_ms {
@@ -118,7 +121,11 @@ impl LockTable {
         } else {
             self.check_room_for_lease(&acquire.caller, &terms).map_err(AcquireRefusal::OverLimit)?;
             let beginning = LeaseBeginning::Acquired { attempt: acquire.attempt, waited_since: None };
-            AcquireReply::Granted(self.begin_lease(effects, terms, beginning))
+            let grant = self.begin_lease(effects, terms, beginning);
+            if acquire.job.is_some() {
+                self.begin_run(acquire.locks.first(), grant.token);
+            }
+            AcquireReply::Granted(grant)
         };
         acquire.locks.resources().iter().for_each(|resource| self.check_resource(resource));
         Ok(reply)
@@ -141,6 +148,7 @@ impl LockTable {
             policy.check_wait(acquire.wait)?;
         }
         policy.check_lock_delay(acquire.lock_delay)?;
+        acquire.job.map_or(Ok(()), |start| policy.check_schedule(start.schedule))?;
         Ok(ttl)
     }
 
@@ -165,6 +173,7 @@ impl LockTable {
             since: now,
             until: now.plus_ms(wait_ms.min(Wait::NO_LIMIT_MS)),
             attachment: Attachment::Attached { attempt: acquire.attempt, term: self.head.term },
+            role: if acquire.job.is_some() { WaiterRole::Standby } else { WaiterRole::Plain },
             returnable: match acquire.request_id_from {
                 RequestIdFrom::Client => Returnable::Yes,
                 RequestIdFrom::Server => Returnable::No,

@@ -1,4 +1,4 @@
-//! Open: an operator ends a closure, or the time for which a release has kept a resource closed.
+//! Open: an operator ends a closure, or the time for which a release has kept a resource closed. Its job can then run again.
 
 use crate::records::command::OpenResources;
 use crate::records::event::EventKind;
@@ -31,7 +31,11 @@ impl LockTable {
         let delays: Vec<_> =
             holdings.filter(|holding| holding.kind == HoldingKind::StaysClosed).cloned().collect();
         // All these holdings cover the same resources, because a holding of several resources is exclusive.
-        let Some(locks) = delays.first().map(|delay| &delay.terms.locks) else { return OpenReply::NotClosed };
+        let of_job = self.reopen_job(resource).then(|| resource.clone().into());
+        let Some(locks) = delays.first().map(|delay| &delay.terms.locks).or(of_job.as_ref()) else {
+            return OpenReply::NotClosed;
+        };
+        self.reopen_job(locks.first());
         for delay in &delays {
             self.store.set_holding(locks, delay.token, None);
         }

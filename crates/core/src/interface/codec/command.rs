@@ -1,7 +1,7 @@
 //! Encodes and decodes commands. Each kind of command has a tag number, which is never reused for another kind.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
-use super::{access, cell, import, key_request, merge, policy, session};
+use super::{access, cell, import, job, key_request, merge, policy, session};
 use crate::records::command::{
     Abandon, Acquire, AskKeys, Cancel, CloseResources, Command, Configure, Departure, Detach, ForceRelease,
     LeaseLasts, OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal,
@@ -40,11 +40,12 @@ const IMPORT: u8 = 23;
 const CONFIGURE: u8 = 24;
 /// As [`ACQUIRE`], for a lease that lasts until it is released.
 const ACQUIRE_UNTIL_RELEASED: u8 = 25;
+/// The schedule of a job, which the acquire that starts it follows.
+const JOB_START: u8 = 26;
+const REMOVE_JOB: u8 = 27;
 
 pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
-    if let Some(claim) = command.session_of_lease() {
-        session::write_claim(writer, IN_SESSION, claim);
-    }
+    write_prefixes(writer, command);
     match command {
         Command::Acquire(acquire) => write_acquire(writer, acquire),
         Command::Renew(renew) => {
@@ -78,6 +79,10 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
         Command::Transfer(transfer) => write_transfer(writer, transfer),
         Command::Close(close) => write_close(writer, close),
         Command::Open(open) => write_open(writer, open),
+        Command::RemoveJob(name) => {
+            writer.u8(REMOVE_JOB);
+            writer.resource(name);
+        }
         Command::Keys(asked) => write_keys(writer, asked),
         Command::Session(command) => {
             writer.u8(SESSION);
@@ -104,6 +109,17 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
             writer.u8(MERGE);
             merge::write(writer, part);
         }
+    }
+}
+
+/// What comes before the command's own tag: the schedule of its job, and its session.
+fn write_prefixes(writer: &mut ByteWriter, command: &Command) {
+    if let Command::Acquire(Acquire { job: Some(start), .. }) = command {
+        writer.u8(JOB_START);
+        job::write_start(writer, start);
+    }
+    if let Some(claim) = command.session_of_lease() {
+        session::write_claim(writer, IN_SESSION, claim);
     }
 }
 
@@ -233,6 +249,8 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
             Command::Acquire(Acquire { lasts: LeaseLasts::UntilReleased, ..read_acquire(reader, None)? })
         }
         IN_SESSION => read_in_session(reader)?,
+        JOB_START => read_job_start(reader)?,
+        REMOVE_JOB => Command::RemoveJob(reader.resource()?),
         SESSION => Command::Session(session::read(reader)?),
         RENEW => Command::Renew(Renew { leases: reader.list("leases", read_renewal)? }),
         RELEASE => Command::Release(read_release(reader, None)?),
@@ -297,6 +315,23 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
     })
 }
 
+fn read_job_start(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> {
+    let job = Some(job::read_start(reader)?);
+    let claim = if reader.take_tag(IN_SESSION) { Some(session::read_claim(reader)?) } else { None };
+    let found = reader.u8("start of a job")?;
+    if found != ACQUIRE {
+        return Err(DecodeError::Meaningless { what: "start of a job", found: found.into() });
+    }
+    let acquire = Acquire { job, ..read_acquire(reader, claim)? };
+    if !acquire.locks.mode().is_exclusive() {
+        return Err(DecodeError::Meaningless {
+            what: "mode of a job",
+            found: acquire.locks.mode().name() as u64,
+        });
+    }
+    Ok(Command::Acquire(acquire))
+}
+
 fn read_in_session(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> {
     let claim = Some(session::read_claim(reader)?);
     match reader.u8("command in a session")? {
@@ -326,6 +361,7 @@ fn read_acquire(reader: &mut ByteReader<'_>, session: Option<SessionClaim>) -> R
             .one_of("origin of the request id", &[RequestIdFrom::Client, RequestIdFrom::Server])?,
         ttl: reader.option("lease duration", ByteReader::ttl)?,
         lasts: LeaseLasts::ForTtl,
+        job: None,
         wait: Wait::from_ms(reader.u64("wait")?),
         lock_delay: reader.lock_delay()?,
         metadata: reader.metadata()?,

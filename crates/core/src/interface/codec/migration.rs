@@ -129,6 +129,10 @@ fn write_record(writer: &mut ByteWriter, record: &ShardRecord) {
             writer.u8(3);
             write_znode(writer, znode);
         }
+        ShardRecord::Job(job) => {
+            writer.u8(4);
+            super::job::write_job(writer, job);
+        }
     }
 }
 
@@ -139,6 +143,7 @@ fn read_record(reader: &mut ByteReader<'_>) -> Result<ShardRecord, DecodeError> 
         1 => read_waiter(reader).map(|waiter| (waiter.terms.session, ShardRecord::Waiter(waiter)))?,
         2 => read_key(reader).map(|key| (key.session(), ShardRecord::Key(key)))?,
         3 => read_znode(reader).map(|znode| (znode.stat.session, ShardRecord::Znode(znode)))?,
+        4 => (None, ShardRecord::Job(super::job::read_job(reader)?)),
         found => return Err(DecodeError::Meaningless { what: "record of a shard", found: found.into() }),
     };
     session.map_or(Ok(record), |id| {

@@ -5,7 +5,7 @@ use crate::records::countdown::Grace;
 use crate::records::fingerprint::RetryFingerprint;
 use crate::records::holding::{GrantDelivery, Holding, HoldingKind, Lease, PackedMs};
 use crate::records::outcome::{NamespaceBucket, OutcomeRecord, RequestEnd};
-use crate::records::request::{Attachment, LeaseTerms, Returnable, Waiter};
+use crate::records::request::{Attachment, LeaseTerms, Returnable, Waiter, WaiterRole};
 use crate::records::request_key::{RequestDigest, RequestKey};
 use core::num::NonZeroU32;
 use kunci_types::{ClientNetwork, LeaseEnd, SessionEnd};
@@ -67,9 +67,11 @@ pub(crate) fn write_waiter(writer: &mut ByteWriter, waiter: &Waiter) {
     writer.u64(waiter.place.get());
     writer.time(waiter.since);
     writer.time(waiter.until);
-    writer.u8(match waiter.returnable {
-        Returnable::Yes => 0,
-        Returnable::No => 1,
+    writer.u8(match (waiter.role, waiter.returnable) {
+        (WaiterRole::Plain, Returnable::Yes) => 0,
+        (WaiterRole::Plain, Returnable::No) => 1,
+        (WaiterRole::Standby, Returnable::Yes) => 2,
+        (WaiterRole::Standby, Returnable::No) => 3,
     });
     match waiter.attachment {
         Attachment::Attached { attempt, term } => {
@@ -85,12 +87,22 @@ pub(crate) fn write_waiter(writer: &mut ByteWriter, waiter: &Waiter) {
 }
 
 pub(crate) fn read_waiter(reader: &mut ByteReader<'_>) -> Result<Waiter, DecodeError> {
+    let (terms, place, since, until) =
+        (read_terms(reader)?, reader.revision()?, reader.time()?, reader.time()?);
+    let kinds = [
+        (WaiterRole::Plain, Returnable::Yes),
+        (WaiterRole::Plain, Returnable::No),
+        (WaiterRole::Standby, Returnable::Yes),
+        (WaiterRole::Standby, Returnable::No),
+    ];
+    let (role, returnable) = reader.one_of("origin of the request id", &kinds)?;
     Ok(Waiter {
-        terms: read_terms(reader)?,
-        place: reader.revision()?,
-        since: reader.time()?,
-        until: reader.time()?,
-        returnable: reader.one_of("origin of the request id", &[Returnable::Yes, Returnable::No])?,
+        terms,
+        place,
+        since,
+        until,
+        role,
+        returnable,
         attachment: match reader.u8("attachment")? {
             0 => Attachment::Attached { attempt: reader.attempt()?, term: reader.u64("takeovers")? },
             1 => Attachment::Detached { until: reader.time()? },
@@ -107,7 +119,7 @@ pub(crate) fn write_outcome(writer: &mut ByteWriter, outcome: &OutcomeRecord) {
         writer.u32(fingerprint.map_or(0, |fingerprint| fingerprint.0.get()));
     }
     writer.bytes.extend_from_slice(&outcome.namespace.0.to_be_bytes());
-    writer.u32(outcome.source.map_or(0, ClientNetwork::bits));
+    write_source(writer, outcome.source);
     writer.time(outcome.at);
     match outcome.end {
         RequestEnd::Lease { how, token, lease } => {
@@ -170,7 +182,7 @@ fn write_terms(writer: &mut ByteWriter, terms: &LeaseTerms) {
     writer.u64(terms.lock_delay.as_ms());
     writer.metadata(terms.metadata.as_ref());
     writer.lease_id(&terms.lease_id);
-    writer.u32(terms.source.map_or(0, ClientNetwork::bits));
+    write_source(writer, terms.source);
     writer.address(terms.address);
 }
 
@@ -195,7 +207,11 @@ fn read_fingerprint(reader: &mut ByteReader<'_>) -> Result<Option<RetryFingerpri
     Ok(NonZeroU32::new(reader.u32("fingerprint")?).map(RetryFingerprint))
 }
 
-fn read_source(reader: &mut ByteReader<'_>) -> Result<Option<ClientNetwork>, DecodeError> {
+pub(super) fn write_source(writer: &mut ByteWriter, source: Option<ClientNetwork>) {
+    writer.u32(source.map_or(0, ClientNetwork::bits));
+}
+
+pub(super) fn read_source(reader: &mut ByteReader<'_>) -> Result<Option<ClientNetwork>, DecodeError> {
     let bits = reader.u32("source")?;
     Ok((bits != 0).then(|| ClientNetwork::from_bits(bits)))
 }

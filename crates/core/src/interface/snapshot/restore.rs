@@ -1,13 +1,14 @@
 //! Reads the chunks of a snapshot.
 
 use super::{
-    ACCESS, END, HEAD, HOLDINGS, KEYS, MOVED_LEASES, NATIVE_SESSIONS, OUTCOMES, RecordCounts, SESSIONS,
+    ACCESS, END, HEAD, HOLDINGS, JOBS, KEYS, MOVED_LEASES, NATIVE_SESSIONS, OUTCOMES, RecordCounts, SESSIONS,
     TREE_SESSIONS, WAITERS, ZNODES,
 };
 use crate::interface::codec::access::read_change;
 use crate::interface::codec::cell::read_federation;
 use crate::interface::codec::head::read_head;
 use crate::interface::codec::import::read_imports;
+use crate::interface::codec::job::read_job;
 use crate::interface::codec::key_record::{read_key, read_session};
 use crate::interface::codec::migration::{read_migrations, read_moved_lease};
 use crate::interface::codec::record::{read_holding, read_outcome, read_waiter};
@@ -51,7 +52,7 @@ impl Restore {
             (HEAD, None) => self.begun = Some(read_beginning(&mut reader)?),
             (
                 ACCESS | HOLDINGS | WAITERS | OUTCOMES | SESSIONS | NATIVE_SESSIONS | KEYS | TREE_SESSIONS
-                | ZNODES | MOVED_LEASES,
+                | ZNODES | MOVED_LEASES | JOBS,
                 Some((table, _)),
             ) => {
                 while !reader.bytes.is_empty() {
@@ -64,6 +65,7 @@ impl Restore {
                         KEYS => table.restore_key(read_key(&mut reader)?)?,
                         TREE_SESSIONS => table.restore_session(read_tree_session(&mut reader)?)?,
                         ZNODES => table.store.restore_znode(read_znode(&mut reader)?),
+                        JOBS => table.store.put_job(read_job(&mut reader)?),
                         MOVED_LEASES => read_moved_lease(&mut reader)
                             .map(|(id, lease)| table.store.put_moved_lease(id, lease))?,
                         _ => table.store.push_outcome(read_outcome(&mut reader)?),

@@ -1,5 +1,6 @@
 //! Replies to an acquire: a grant, or what stands in its way.
 
+use crate::records::job::JobRefusal;
 use crate::records::obstacle::{Obstacle, OverLimit};
 use crate::records::repeated::Repeated;
 use crate::records::session::GrantInSession;
@@ -53,6 +54,8 @@ pub enum AcquireRefusal {
         /// The mode of the oldest lease or delay, or else of the first such waiter.
         in_force: LockMode,
     },
+    /// The job that it would start is done, or has no attempt left.
+    Job(JobRefusal),
     /// The wait is over.
     TimedOut(Repeated),
     /// The request was cancelled, or dropped after its client stayed away.

@@ -20,7 +20,11 @@ impl LockTable {
     /// When it isn't a cell yet, and has locks: other cells own their names.
     pub fn candidate(&self, cluster: ClusterId, members: Vec<CellMember>) -> Result<Candidate, CellRefusal> {
         let cell = self.federation().map(|view| (view.id, view.me));
-        if cell.is_none() && (self.znode_count() > 0 || !self.view().list("", None, 1).is_empty()) {
+        if cell.is_none()
+            && (self.znode_count() > 0
+                || self.store.job_count() > 0
+                || !self.view().list("", None, 1).is_empty())
+        {
             return Err(CellRefusal::NotEmpty);
         }
         Ok(Candidate { cluster, revision: self.head.revision, members, cell })

@@ -46,7 +46,9 @@ impl LockTable {
             Command::Release(release) => (slice::from_ref(&release.resource), None),
             Command::ForceRelease(force) => (slice::from_ref(&force.resource), None),
             Command::Transfer(transfer) => (slice::from_ref(&transfer.resource), None),
-            Command::Open(OpenResources::Resource(resource)) => (slice::from_ref(resource), None),
+            Command::Open(OpenResources::Resource(resource)) | Command::RemoveJob(resource) => {
+                (slice::from_ref(resource), None)
+            }
             Command::Close(CloseResources { id, .. }) | Command::Open(OpenResources::Closure { id, .. })
                 if id.as_str() == RESTORE_CLOSURE =>
             {

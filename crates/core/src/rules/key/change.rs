@@ -87,7 +87,9 @@ impl LockTable {
     fn end_removed_key(&mut self, effects: &mut Effects, key: Arc<KeyRecord>, ending: KeyEnding<'_>) {
         let (name, token) = (&key.name, key.token);
         let (how, change) = match ending {
-            KeyEnding::Released => (LeaseEnd::Released, ResourceChange::Released { token, closed_ms: None }),
+            KeyEnding::Released => {
+                (LeaseEnd::Released, ResourceChange::Released { token, closed_ms: None, run: None })
+            }
             KeyEnding::Expired => {
                 (LeaseEnd::Expired, ResourceChange::Expired { token, is_at_hold_limit: false })
             }

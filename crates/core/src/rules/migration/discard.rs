@@ -84,6 +84,7 @@ impl LockTable {
         if self.store.key(name).is_some_and(|key| !key.is_channel()) {
             self.store.set_key(name, None);
         }
+        self.store.remove_job(name);
     }
 
     /// Makes of the records that this cell still has of a shard what a restore would, since a lost cell may have changed them. That
@@ -98,7 +99,9 @@ impl LockTable {
                 let delays: Vec<_> = self.holdings_at(name).map(|one| self.delay_of_holding(one)).collect();
                 let key = self.store.key(name).filter(|key| !key.is_channel());
                 let key = key.map(|key| self.restored_key(key, skipped));
+                let job = self.store.job(name).map(|job| job.restored(self.now()));
                 self.discard(effects, name);
+                job.into_iter().for_each(|job| self.store.put_job(job));
                 delays.iter().for_each(|delay| self.put_holding(delay));
                 key.into_iter().for_each(|key| self.put_restored(key));
             }

@@ -2,6 +2,7 @@
 
 use crate::records::cell::{Move, MovePhase, OutcomePage, PartCursor, Shard, ShardPart};
 use crate::records::holding::{Holding, HoldingKind, Lease, PackedMs};
+use crate::records::job::Job;
 use crate::records::migration::{IncomingMove, ShardRecord};
 use crate::records::outcome::{NamespaceBucket, OutcomeRecord, RequestEnd};
 use crate::records::past::PastTime;
@@ -88,6 +89,11 @@ impl LockTable {
         for name in &page.names {
             let key = self.store.key(name).filter(|key| !key.is_channel());
             records.extend(key.map(|key| ShardRecord::Key((**key).clone())));
+            let job = self
+                .store
+                .job(name)
+                .map(|job| Job { seen: (self.now(), job.time_of_day_ms(self.now())), ..job.clone() });
+            records.extend(job.map(ShardRecord::Job));
             let held = self.holdings_at(name).filter(|holding| holding.terms.locks.first() == name);
             records.extend(held.map(without_earlier_holders).map(ShardRecord::Holding));
             let waiting = self.waiters_at(name).filter(|waiter| waiter.terms.locks.first() == name);

@@ -11,7 +11,7 @@ use kunci_types::ResourceName;
 /// Passing over this many names costs as much as handling one record.
 const SKIPS_PER_RECORD: usize = 4;
 
-/// Some names of a namespace that are held or waited for.
+/// Some names of a namespace that are held or waited for, or that have a job.
 pub struct NamePage {
     pub names: Vec<ResourceName>,
     /// The name after which the next page begins; `None` for the last page.
@@ -58,20 +58,32 @@ impl LockTable {
 
     fn names_from(&self, from: &str) -> impl Iterator<Item = &ResourceName> + use<'_> {
         let queues = self.store.index().queues.range(ResourceName::from_log(from)..);
-        merge(self.store.records().occupied_from(from).peekable(), queues.peekable()).map(|(name, ..)| name)
+        let in_use = merge(self.store.records().occupied_from(from).peekable(), queues.peekable());
+        let (mut in_use, mut jobs) = (
+            in_use.map(|(name, ..)| name).peekable(),
+            self.store.records().jobs_from(from).map(|job| &job.name).peekable(),
+        );
+        core::iter::from_fn(move || {
+            let next = in_use.peek().into_iter().chain(jobs.peek()).min().copied()?;
+            in_use.next_if_eq(&next);
+            jobs.next_if_eq(&next);
+            Some(next)
+        })
     }
 
     /// The number of a name's records. A key counts once more for each KiB of its value.
     pub(super) fn weight_of(&self, name: &ResourceName) -> usize {
         let of_key = self.store.key(name).map(|key| 1 + (key.value.as_bytes().len() >> 10));
-        of_key.unwrap_or_else(|| self.holdings_at(name).count()) + self.store.queue_length(name) as usize
+        of_key.unwrap_or_else(|| self.holdings_at(name).count())
+            + self.store.queue_length(name) as usize
+            + usize::from(self.store.job(name).is_some())
     }
 
-    pub(super) fn holdings_at(&self, name: &ResourceName) -> impl Iterator<Item = &Holding> {
+    pub(crate) fn holdings_at(&self, name: &ResourceName) -> impl Iterator<Item = &Holding> {
         self.store.holdings(name).into_iter().flat_map(Holdings::iter)
     }
 
-    pub(super) fn waiters_at(&self, name: &ResourceName) -> impl Iterator<Item = &Waiter> {
+    pub(crate) fn waiters_at(&self, name: &ResourceName) -> impl Iterator<Item = &Waiter> {
         let queued = self.store.queue(name).into_iter().flat_map(|queue| queue.all.values());
         queued.filter_map(|terms| self.store.waiter(&terms.request))
     }

@@ -29,6 +29,8 @@ pub(crate) struct Index {
     pub(crate) deadlines: Deadlines,
     /// The current leases that aren't exclusive, by lease id. Their resource can have many holders, so it doesn't identify them.
     pub(crate) joint_leases: BTreeSet<(LeaseId, FencingToken)>,
+    /// When the record of each job is forgotten.
+    pub(crate) job_deadlines: BTreeSet<(ClusterTime, ResourceName)>,
     pub(crate) keys: KeyIndex,
     pub(crate) sessions: SessionIndex,
     pub(crate) tree: TreeIndex,
@@ -57,6 +59,11 @@ impl Queue {
 }
 
 impl Index {
+    pub(super) fn job(&mut self, job: &crate::records::job::Job, delta: Delta) {
+        delta.add(&mut self.job_deadlines, (job.forget_at, job.name.clone()));
+        self.usage.job(job, delta);
+    }
+
     /// Updates the indexes for a changed holding. `old` and `new` have the same token and resources, and only entries that differ are
     /// touched.
     pub(super) fn replace_holding(&mut self, old: Option<&Holding>, new: Option<&Holding>) {

@@ -3,6 +3,7 @@
 use crate::maps::NameTrie;
 use crate::records::feature_level::FeatureLevel;
 use crate::records::holding::{Holding, HoldingKind};
+use crate::records::job::Job;
 use crate::records::key::record::{KeyEnd, KeyRecord};
 use crate::records::outcome::{NamespaceBucket, OutcomeRecord};
 use crate::records::request::{LeaseTerms, RequestRecord};
@@ -35,7 +36,7 @@ pub(crate) struct Usage {
     pub(crate) waiters: LockUsage,
     /// Sessions have no namespace.
     pub(crate) sessions: LockUsage,
-    /// The bytes of current requests, delays, keys and znodes. A lease counts with its request.
+    /// The bytes of current requests, delays, keys, znodes and jobs. A lease counts with its request.
     state: SharedUsage,
     /// The number of ended requests. Their bytes depend on the feature level.
     outcomes: SharedUsage,
@@ -140,6 +141,10 @@ impl Usage {
     pub(super) fn znode(&mut self, znode: &Znode, delta: Delta) {
         let source = znode.address.map(ClientNetwork::of);
         self.state.count(NamespaceBucket::of(&znode.name), source, state_bytes::of_znode(znode), delta);
+    }
+
+    pub(super) fn job(&mut self, job: &Job, delta: Delta) {
+        self.state.count(NamespaceBucket::of(&job.name), job.source, state_bytes::of_job(&job.name), delta);
     }
 
     pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {

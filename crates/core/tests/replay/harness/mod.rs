@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod import;
+mod jobs;
 pub(crate) mod keys;
 pub(crate) mod names;
 pub(crate) mod parse;

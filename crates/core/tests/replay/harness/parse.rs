@@ -38,6 +38,7 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
             close_for: close_for(words, "close"),
             session: super::sessions::named(words),
         }),
+        "remove-job" => Command::RemoveJob(resource(words[0])),
         "transfer" => Command::Transfer(transfer(words, names)),
         "close" => Command::Close(CloseResources {
             id: closure_id(words[0]),
@@ -106,6 +107,7 @@ fn acquire(words: &[&str], names: &mut Names) -> Acquire {
         caller,
         owner,
         lasts: if words.contains(&"until-released") { LeaseLasts::UntilReleased } else { LeaseLasts::ForTtl },
+        job: super::jobs::start(words),
         request_id_from: if words.contains(&"server-id") {
             RequestIdFrom::Server
         } else {

@@ -31,6 +31,7 @@ pub(crate) fn read(table: &LockTable, reading: &str) -> String {
                 .map(|held| format!("{}{}", held.owner, field("in", held.hold_remaining_ms)))
                 .collect()
         }
+        ["jobs", at] => super::jobs::all(table, at),
         ["closures"] => view.closures().iter().map(closure).collect(),
         ["may", who, right, about] => vec![super::access::may(table, who, right, about)],
         ["sessions"] => super::sessions::all(table),

@@ -110,6 +110,7 @@ fn reply(reply: &Reply, names: &Names) -> String {
             RaiseRevisionReply::AlreadyAbove => "already above".to_owned(),
             RaiseRevisionReply::TooHigh { max } => format!("refused: at most {max}"),
         },
+        Reply::RemoveJob(reply) => format!("{reply:?}"),
         Reply::RaiseFeatureLevel(level) => format!("level {level}"),
         Reply::ChangeAccess(reply) => match reply {
             ChangeAccessReply::Changed { access_revision } => format!("access of revision {access_revision}"),
@@ -133,6 +134,7 @@ fn refusal(refusal: &AcquireRefusal) -> String {
         AcquireRefusal::OtherMode { in_force } => format!("other mode, {in_force}"),
         AcquireRefusal::TimedOut(repeated) => format!("timed out{}", again(*repeated)),
         AcquireRefusal::Cancelled(repeated) => format!("cancelled{}", again(*repeated)),
+        AcquireRefusal::Job(refusal) => format!("{refusal:?}"),
         AcquireRefusal::Superseded => "superseded".to_owned(),
         AcquireRefusal::LeaseEnded { how, token } => format!("lease {} token={token}", end(*how)),
         AcquireRefusal::RequestIdReused => "request id reused".to_owned(),
@@ -276,8 +278,12 @@ fn show_change(change: &ResourceChange, revision: Revision) -> String {
             format!("granted ttl={ttl_ms}{earlier}{}", epoch(*fence_epoch, *token))
         }
         ResourceChange::Changed { token, ttl_ms } => format!("changed token={token} ttl={ttl_ms}"),
-        ResourceChange::Released { token, closed_ms } => {
-            format!("released token={token}{}", field("closed", *closed_ms))
+        ResourceChange::Released { token, closed_ms, run } => {
+            format!(
+                "released token={token}{}{}",
+                field("closed", *closed_ms),
+                field("run", run.map(kunci_core::job::RunOutcome::as_str))
+            )
         }
         ResourceChange::Transferred { token, to } => format!("transferred token={token} to={to}"),
         ResourceChange::Expired { token, is_at_hold_limit } => {

@@ -119,7 +119,12 @@ fn details(line: &mut AuditLine<'_>, change: &ResourceChange, mode: LockMode) {
             line.number_if("fenceEpoch", (!mode.is_exclusive()).then_some(fence_epoch.get()));
             line.number("ttlMs", *ttl_ms);
         }
-        ResourceChange::Released { closed_ms, .. } => line.number_if("closedMs", *closed_ms),
+        ResourceChange::Released { closed_ms, run, .. } => {
+            line.number_if("closedMs", *closed_ms);
+            if let Some(run) = run {
+                line.text("reason", run.as_str());
+            }
+        }
         ResourceChange::Expired { is_at_hold_limit: true, .. } => line.text("reason", REASON_HOLD_LIMIT),
         ResourceChange::Forced { reason, .. } => line.text("reason", reason.as_str()),
         ResourceChange::Transferred { to, .. } => line.text("to", to.as_str()),

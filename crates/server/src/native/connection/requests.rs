@@ -160,15 +160,26 @@ impl<S: ClientStream> Connection<'_, S> {
         let owner = |given: Option<Owner>| given.unwrap_or_else(|| self.peer.name.clone());
         let expected = || LINES_AT_ONCE.min(1 + self.lines.count());
         let change = match request {
-            Request::Acquire(Acquire { locks, ttl, wait, request_id, owner: given, lock_delay, .. }) => {
+            Request::Acquire(Acquire {
+                locks,
+                ttl,
+                wait,
+                request_id,
+                owner: given,
+                lock_delay,
+                schedule,
+                ..
+            }) => {
                 let wait = match wait {
                     WaitFor::Once => Wait::Try,
                     WaitFor::UpToMs(ms) => Wait::UpToMs(ms),
+                    // The end of its period limits a standby's wait.
+                    WaitFor::AsLongAsAllowed if schedule.is_some() => Wait::UpToMs(Wait::NO_LIMIT_MS),
                     WaitFor::AsLongAsAllowed => service.wait_without_limit(request_id.as_ref()),
                 };
                 let owner = owner(given);
                 Change::Acquire(
-                    AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata },
+                    AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata, schedule },
                     None,
                     session,
                 )

@@ -1,5 +1,5 @@
 //! Finds the time that the wall clocks of a majority of the members have reached, so that no single wrong clock sets the cluster's
-//! time of day. Members compare their clocks only while a Redis client asks for that time.
+//! time of day. Members compare their clocks only while a job or a Redis client asks for that time.
 
 use super::single::post;
 use super::{KeyRoute, LEADER_WITHIN};

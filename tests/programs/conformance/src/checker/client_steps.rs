@@ -192,7 +192,7 @@ impl<'a> ScenarioChecker<'a> {
 fn driver_fields(step: &ScriptStep) -> anyhow::Result<String> {
     let field = |&(name, value): &(&str, &str)| match name {
         "ttl" if value == "default" => Ok(String::new()),
-        "ttl" | "wait" | "time" | "close" | "once" | "leaps" => {
+        "ttl" | "wait" | "time" | "close" | "once" | "every" | "leaps" => {
             Ok(format!(" {name}={}", seconds(value)?.as_millis()))
         }
         _ => Ok(format!(" {name}={value}")),

@@ -75,6 +75,7 @@ impl Bound {
             owner: owner(request),
             request_id: request_id(),
             lasts: LeaseLasts::ForTtl,
+            job: None,
             request_id_from: RequestIdFrom::Client,
             ttl: Some(Ttl::from_ms(TTL_MS)),
             wait,

@@ -126,6 +126,7 @@ impl EntryDraw<'_> {
             owner: Owner::from_log(&format!("native-{number}")),
             request_id: RequestId::from_log(&number.to_string()),
             lasts: LeaseLasts::ForTtl,
+            job: None,
             request_id_from: RequestIdFrom::Client,
             ttl: Some(Ttl::from_ms(self.pick(&[1_000, 2_000]))),
             wait: Wait::from_ms(wait_ms),

@@ -33,6 +33,7 @@ impl Reference {
             }
             // Other tests cover these commands, such as the transcripts in `crates/core/tests`.
             Command::ChangeAccess(_)
+            | Command::RemoveJob(_)
             | Command::Configure(_)
             | Command::Keys(_)
             | Command::Session(_)

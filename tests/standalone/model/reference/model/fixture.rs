@@ -126,6 +126,7 @@ impl Fixture {
             owner,
             request_id: request_id(request),
             lasts: LeaseLasts::ForTtl,
+            job: None,
             request_id_from: if asked.server { RequestIdFrom::Server } else { RequestIdFrom::Client },
             ttl: asked.ttl.map(Ttl::from_ms),
             wait: Wait::from_ms(asked.wait),

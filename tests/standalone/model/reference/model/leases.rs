@@ -96,7 +96,7 @@ impl Reference {
             closed_ms = (lease.since + close_for.as_ms()).checked_sub(self.now).filter(|ms| *ms > 0);
             self.reach(if closed_ms.is_some() { Path::StaysClosed } else { Path::HeldLongEnough });
         }
-        self.end(&lease, &ResourceChange::Released { token: fence(lease.token), closed_ms });
+        self.end(&lease, &ResourceChange::Released { token: fence(lease.token), closed_ms, run: None });
         ReleaseReply::Released(Repeated::No)
     }
 

@@ -124,7 +124,7 @@ impl<'a> ReplayedResource<'a> {
             ResourceChange::Granted { token, fence_epoch, .. } => {
                 self.leases.insert(token.get(), (event.mode, fence_epoch.get()));
             }
-            ResourceChange::Released { token, closed_ms } => {
+            ResourceChange::Released { token, closed_ms, .. } => {
                 self.leases.remove(&token.get());
                 self.stays_closed.extend(closed_ms.map(|ms| (event.mode, event.at_ms + ms)));
             }

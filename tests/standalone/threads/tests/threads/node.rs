@@ -131,6 +131,7 @@ pub(crate) fn acquire(client: u8, wait: Wait) -> Acquire {
         request_id: RequestId::parse(owner.as_str()).unwrap(),
         owner,
         lasts: LeaseLasts::ForTtl,
+        job: None,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(Ttl::from_ms(30_000)),
         wait,

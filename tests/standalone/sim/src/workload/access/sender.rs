@@ -178,6 +178,7 @@ impl SentCall {
         let key = ResourceName::parse(&self.scope).ok()?;
         match &self.content {
             CallContent::Acquire { owner, request, ttl_ms, wait_ms } => Some(Request::Acquire(Acquire {
+                schedule: None,
                 locks: key.clone().into(),
                 key,
                 ttl: Some(Ttl::from_ms(*ttl_ms)),

@@ -1,0 +1,34 @@
+//! When a job that gets no start needs attention. One that runs only on weekdays must page nobody at the weekend.
+
+use super::{DAY_MS, HOUR_MS, Job, Period};
+use core::ops::{Range, RangeInclusive};
+
+const WEEK_MS: u64 = 7 * DAY_MS;
+/// From Saturday 11:00 to Sunday 11:00 UTC it is weekend in nearly every time zone. 1970 began on a Thursday.
+const WEEKEND_EVERYWHERE: Range<u64> = 59 * HOUR_MS..83 * HOUR_MS;
+/// From Friday 11:00 to Monday 11:00 UTC it is weekend in one of them.
+const WEEKEND_SOMEWHERE: Range<u64> = 35 * HOUR_MS..107 * HOUR_MS;
+/// The periods that a schedule for weekdays can have.
+const OF_WEEKDAYS: RangeInclusive<u64> = 60_000..=DAY_MS;
+
+impl Job {
+    /// Notes a period that has just begun, if it shows that the job runs at weekends. A run by hand doesn't.
+    pub(super) fn note_weekend(&mut self, period_ms: u64) {
+        let is_on_schedule = self.period.late_ms(period_ms) <= period_ms / Period::TOLERANCE;
+        if is_on_schedule && WEEKEND_EVERYWHERE.contains(&(self.period.began_ms % WEEK_MS)) {
+            self.weekend_ms = self.period.began_ms;
+        }
+    }
+
+    /// Half a period after the first start that must not be missing. `None` for a job without a period.
+    pub(crate) fn overdue_at_ms(&self) -> Option<u64> {
+        let (period_ms, due_ms) = (self.schedule.every_ms()?, self.period.due_ms);
+        let in_week_ms = due_ms % WEEK_MS;
+        let may_rest = OF_WEEKDAYS.contains(&period_ms)
+            && WEEKEND_SOMEWHERE.contains(&in_week_ms)
+            && due_ms.saturating_sub(self.weekend_ms) > WEEK_MS + DAY_MS;
+        let rest_ms =
+            if may_rest { (WEEKEND_SOMEWHERE.end - in_week_ms).next_multiple_of(period_ms) } else { 0 };
+        Some(due_ms.saturating_add(rest_ms).saturating_add(period_ms / 2))
+    }
+}
