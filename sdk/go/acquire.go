@@ -76,12 +76,15 @@ func (c *Client) acquire(ctx context.Context, p *plan) (*Lock, *Error) {
 
 // goesOnAfter reports whether the acquire should continue under a new request id after this error: the cluster has
 // dropped the request, its session or its lease has ended, or a cluster below feature level 9 has ended a wait without
-// a limit. Only the first request of a wait fails when it reaches no queue.
+// a limit. Only the first request of a wait fails when it reaches no queue. The end of a standby's wait is final.
 func (p *plan) goesOnAfter(err *Error, first bool) bool {
 	if p.Try || p.RequestID != "" {
 		return false
 	}
-	return err.dropped || err.Kind == ErrLeaseEnded || err.Code == "timed_out" && p.Wait == 0 || !first && isOutage(err)
+	if err.Code == "timed_out" {
+		return p.Wait == 0 && p.Job == nil
+	}
+	return err.dropped || err.Kind == ErrLeaseEnded || !first && isOutage(err)
 }
 
 // request acquires under one request id, at the cell that owns the resource.

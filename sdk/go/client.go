@@ -73,7 +73,8 @@ func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Cli
 func (c *Client) ClusterID() string { return c.cells.home.pool.Cluster() }
 
 // Close makes waiting calls, watches and new calls fail with [ErrClosed]. It returns when pending cancellations and releases are
-// done, which takes at most 10 s each. Call it before the program exits, or they may not be sent.
+// done, which takes at most 10 s each, or the rest of the lease for a job's success. Call it before the program exits,
+// or they may not be sent.
 //
 // Close doesn't release held locks, and the client keeps renewing them. The client's connections and goroutines end
 // with its last lock, or before Close returns if it has none. Close ends each session that has no lock, which takes

@@ -88,8 +88,8 @@ func TestWithoutALoggerOnlyWarningsGoToTheDefaultOne(t *testing.T) {
 	log.SetOutput(&output)
 	node, client := scripted(t, script{"R": "E R KEY code=forbidden applied=no TAG\n"})
 	equal(t, client.Do(background, "r", succeed), nil)
-	node.follow(script{"A": "H A KEY holder=other token=1 ttl_ms=1 queue=0 TAG\n"})
-	equal(t, errOf(client.RunOnce(background, "r", 0, succeed)), nil)
+	node.follow(script{"A": "E A KEY code=done applied=no delay_ms=1 TAG\n"})
+	equal(t, errOf(client.RunOnce(background, "r", daily, succeed)), nil)
 	says(t, &output, "WARN kunci: a lock wasn't released")
 	equal(t, strings.Contains(output.String(), "skipped"), false)
 }

@@ -24,6 +24,9 @@ const (
 	ErrLockDelay      Kind = "lock_delay"      // a lock-delay or a release keeps the resource closed
 	ErrResourceClosed Kind = "resource_closed" // an operator has closed the resource
 	ErrWaitersAhead   Kind = "waiters_ahead"   // nobody holds it, but a request for several locks waits
+	ErrDone           Kind = "done"            // the job is done; only Hooks.Acquire sees it, since RunOnce returns nil
+	ErrAttemptsUsed   Kind = "attempts_used"   // all attempts of the job's period have failed
+	ErrUnrecorded     Kind = "unrecorded"      // the job has succeeded, but may run again
 	ErrTimedOut       Kind = "timed_out"       // the wait is over, or the context's deadline has passed
 	ErrCancelled      Kind = "cancelled"       // the request or its context was cancelled
 	ErrLeaseEnded     Kind = "lease_ended"     // the lease ended before the caller got the lock
@@ -39,10 +42,13 @@ const (
 func (k Kind) Error() string { return string(k) }
 
 // IsNotFree reports whether err only means that the resource isn't free now: it is [ErrHeld], [ErrLockDelay],
-// [ErrResourceClosed] or [ErrWaitersAhead].
+// [ErrResourceClosed] or [ErrWaitersAhead]. For a job it may also be [ErrDone], [ErrAttemptsUsed], or the [ErrTimedOut]
+// with which the cluster ends a standby's wait.
 func IsNotFree(err error) bool {
+	var failure *Error
 	return errors.Is(err, ErrHeld) || errors.Is(err, ErrLockDelay) ||
-		errors.Is(err, ErrResourceClosed) || errors.Is(err, ErrWaitersAhead)
+		errors.Is(err, ErrResourceClosed) || errors.Is(err, ErrWaitersAhead) ||
+		errors.Is(err, ErrDone) || errors.Is(err, ErrAttemptsUsed) || errors.As(err, &failure) && failure.jobBusy
 }
 
 // A Certainty says whether a failed request took effect.
@@ -83,7 +89,7 @@ type Error struct {
 	detour      *wire.Answer // says that the resource is in another cell, or is moving there
 	sessionLost bool         // the acquire failed because its session is over
 	dropped     bool         // the cluster has dropped the waiter while its client was away
-	jobDone     bool         // the last holder has released the resource, and keeps it closed
+	jobBusy     bool         // the cluster has ended the wait of a standby
 }
 
 // Error returns a one-line message. It never contains a lease id or an access token.
@@ -165,6 +171,14 @@ func lost(resource string, reason Reason, certainty Certainty) *Error {
 	}
 }
 
+// unrecorded returns the error for a job's success that the cluster hasn't confirmed. Another try would repeat the job.
+func unrecorded(resource string, cause *Error) *Error {
+	return &Error{
+		Kind: ErrUnrecorded, Code: cause.Code, Certainty: cause.Certainty, Retry: RetryNever, causes: []error{cause},
+		detail: "the job " + resource + " has succeeded, but that couldn't be recorded, so it may run again: " + cause.detail,
+	}
+}
+
 func leaseEnded(reason Reason) *Error {
 	return &Error{
 		Kind: ErrLeaseEnded, Certainty: NotApplied, Retry: RetryAnytime, Reason: reason,
@@ -218,7 +232,10 @@ func refused(answer *wire.Answer) *Error {
 		err.Kind, err.Status = ErrHeld, statusOf(answer)
 	case "lock_delay":
 		err.Kind, err.Retry, err.After = ErrLockDelay, RetryAfter, answer.LockDelay
-		err.jobDone = answer.FollowsRelease()
+	case "done":
+		err.Kind, err.Retry, err.After = ErrDone, RetryAfter, answer.LockDelay
+	case "attempts_used":
+		err.Kind, err.Retry, err.After = ErrAttemptsUsed, RetryAfter, answer.LockDelay
 	case "closed":
 		err.Kind = ErrResourceClosed
 		if answer.LockDelay > 0 {

@@ -33,6 +33,7 @@ type Lock struct {
 
 	releaseOnce sync.Once
 	releaseErr  *Error
+	toldSuccess bool // the cluster has confirmed a release that says that a job has succeeded
 	queueLength atomic.Int64
 	checkFailed atomic.Bool             // the last Check, WaitHeld or fence has told the program not to work
 	unreported  atomic.Pointer[holding] // set from the end of the lock until its hooks are called

@@ -5,108 +5,85 @@ package kunci
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
-
-	"kunci.example/kunci-client/internal/wire"
 )
 
-// FailIfBusy makes [Client.RunOnce] skip only a job that is done. If the resource isn't free for another reason, such as
-// a holder that may have died, RunOnce returns an error that [IsNotFree] recognizes. Other calls ignore this option.
-func FailIfBusy() Option { return func(o *options) { o.failIfBusy = true } }
-
-// RunOnce is like [Client.Do], but skips the job if the resource isn't free, as
-// `kunci exec --try --skip-ok --at-least` does. It reports whether it called job. A skip isn't an error, but a cluster
-// that can't be reached is. It refuses [Shared] and [Permits]. See also [FailIfBusy].
+// RunOnce calls job under a lock, as [Client.Do] does, unless the job is done. Any number of machines may call it with
+// the same schedule, such as Every(24*time.Hour), and the job succeeds once in each period. RunOnce reports whether it
+// called job. It refuses [Shared] and [Permits].
 //
-// After job returns nil, the resource stays closed until atLeast after the grant, so that a machine that starts late
-// skips too. Choose more than the machines' start times differ, and at most half the job's period, because this time
-// stands still while the cluster has no leader. That is for schedules that follow the clock. If each process has its own
-// [time.Ticker], choose the whole period, and tick several times in each period.
+// A nil error means that the job is done, by this call or by another, unless job has transferred its lock.
+// Config.Logger gets each skip at the level Info.
 //
-// After an error or a panic the resource is free at once. Config.Logger gets each skip at the level Info, with the time
-// until which a closed resource stays closed.
+// While another machine runs the job, RunOnce stands by. It calls job if that run fails or dies, and returns as soon as
+// a run succeeds. The cluster ends the wait when the period is over; for a schedule that is a [time.Duration], after
+// twice that time or an hour, whichever is longer. See also [Wait] and [FailIfBusy]. [IsNotFree] recognizes the errors
+// for a job that isn't done and can't run: [ErrTimedOut] at the end of that wait, [ErrAttemptsUsed], and
+// [ErrResourceClosed].
 //
-// If atLeast exceeds closeMsMax of the cluster's policy, the error is [ErrInvalid], and job isn't called. If no node
-// answers the release, Config.Logger gets a warning, and the lease expires.
+// A run has succeeded if job returns nil while it holds the lock. RunOnce then tells the cluster, and repeats that
+// until a node answers or the lease is over, even if ctx ends. If the success wasn't recorded, the error is
+// [ErrUnrecorded]. An error, a panic and the loss of the lock are failures. So is [os.Exit] with any code, because Go
+// ends the process without running the library's code.
+//
+// After a [Lock.Transfer] the run goes on, and the next holder reports its success with [Lock.ReleaseAndStayClosed].
 func (c *Client) RunOnce(
-	ctx context.Context, resource string, atLeast time.Duration, job func(context.Context, *Lock) error, opts ...Option,
+	ctx context.Context, resource string, schedule Schedule, job func(context.Context, *Lock) error, opts ...Option,
 ) (ran bool, err error) {
-	if err := checkTime("time to stay closed", atLeast); err != nil {
-		return false, invalid(err)
-	}
-	p, failure := c.plan(resource, trying(opts))
+	p, failure := c.planStart(resource, schedule, opts)
 	if failure != nil {
 		return false, failure
 	}
-	if p.Kind != nil {
-		return false, invalid(errors.New("a job that runs once needs an exclusive lock: leave out Shared and Permits"))
-	}
-	lock, err := c.observe(ctx, resource, func() (*Lock, *Error) {
-		if err := c.checkAtLeast(ctx, resource, atLeast); err != nil {
-			return nil, err
-		}
-		return c.acquire(ctx, &p)
-	})
-	if errors.As(err, &failure) && failure.jobDone || IsNotFree(err) && !p.failIfBusy {
-		c.logSkip(resource, failure)
+	lock, err := c.observe(ctx, resource, func() (*Lock, *Error) { return c.start(ctx, &p) })
+	if errors.As(err, &failure) && failure.Kind == ErrDone {
+		until := time.Now().Add(failure.After).UTC()
+		c.log(slog.LevelInfo, "a job is done, so it was skipped", "resource", resource, "until", until)
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
 	_, err = lock.run(ctx, func(ctx context.Context, lock *Lock) error {
 		ran = true
-		if err := job(ctx, lock); err != nil || lock.look().givenUp {
+		if err := job(ctx, lock); err != nil {
 			return err
 		}
-		// A job whose lock was lost isn't done, even if the cluster still has its lease.
-		if err := lock.releaseClosing(atLeast, 0); errors.Is(err, ErrInvalid) || errors.Is(err, ErrLost) {
-			return err
-		}
-		return nil
+		return lock.recordSuccess().orNil()
 	})
 	return ran, err
 }
 
-func (c *Client) logSkip(resource string, refusal *Error) {
-	attributes := []any{"resource", resource, "reason", refusal}
-	if refusal.Retry == RetryAfter {
-		attributes = append(attributes, "until", time.Now().Add(refusal.After).UTC())
+// start acquires a job's lock. If the cluster ends the wait, the job is busy.
+func (c *Client) start(ctx context.Context, p *plan) (*Lock, *Error) {
+	lock, err := c.acquire(ctx, p)
+	if err != nil && err.Code == "timed_out" {
+		err.jobBusy = true
+		err.detail += ", and the job isn't done; check whether its run hangs"
 	}
-	c.log(slog.LevelInfo, "a job was skipped", attributes...)
+	return lock, err
 }
 
-// checkAtLeast refuses a time beyond the policy, with which every machine would run the job. It releases a lease that
-// doesn't exist, because a node checks the policy first.
-func (c *Client) checkAtLeast(ctx context.Context, resource string, atLeast time.Duration) *Error {
-	if atLeast == 0 {
+// recordSuccess releases the lock of a job that has returned nil. The job may have released or transferred it already.
+func (l *Lock) recordSuccess() *Error {
+	err := l.releaseAsDone()
+	switch end := l.look(); {
+	case !end.givenUp:
+		// The job may have returned early because of the loss, so it isn't done, even if the cluster still has its lease.
+		return end.loss
+	case l.toldSuccess || end.loss.Reason == ReasonTransferred:
 		return nil
+	case err == nil:
+		return unrecorded(l.resource, invalid(errors.New("the job has released its own lock; leave that to RunOnce")))
+	default:
+		return unrecorded(l.resource, err)
 	}
-	ctx, done, err := c.life.call(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	_, reply, err := c.ask(ctx, &wire.Request{Op: wire.Release, Key: resource, LeaseID: wire.NoLease, Close: atLeast})
-	if err == nil {
-		if leavesNothing(reply.Answer) {
-			return nil
-		}
-		err = refused(reply.Answer)
-	}
-	if err.Code == "out_of_policy" {
-		err.detail = fmt.Sprintf("atLeast is %v: %s; use less, or raise closeMsMax with `kunci policy`", atLeast, err.detail)
-	}
-	err.Certainty = NotApplied
-	return err
 }
 
 // RunOnce calls [Client.RunOnce] on a client that the environment configures; see [Config]. The first call that can
 // connect creates that client, and it lasts as long as the process.
 func RunOnce(
-	ctx context.Context, resource string, atLeast time.Duration, job func(context.Context, *Lock) error, opts ...Option,
+	ctx context.Context, resource string, schedule Schedule, job func(context.Context, *Lock) error, opts ...Option,
 ) (ran bool, err error) {
 	if sharedClient.Load() == nil {
 		client, err := Connect(ctx, Config{})
@@ -117,7 +94,7 @@ func RunOnce(
 			client.Close()
 		}
 	}
-	return sharedClient.Load().RunOnce(ctx, resource, atLeast, job, opts...)
+	return sharedClient.Load().RunOnce(ctx, resource, schedule, job, opts...)
 }
 
 var sharedClient atomic.Pointer[Client]

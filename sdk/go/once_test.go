@@ -4,6 +4,7 @@ package kunci_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"log/slog"
@@ -20,8 +21,10 @@ import (
 // reportVariable makes the test program call sendReport in place of the tests.
 const reportVariable = "SEND_REPORT"
 
+const daily = kunci.Every(24 * time.Hour)
+
 func sendReport() {
-	ran, err := kunci.RunOnce(background, "nightly-report", 10*time.Minute, func(context.Context, *kunci.Lock) error {
+	ran, err := kunci.RunOnce(background, "nightly-report", daily, func(context.Context, *kunci.Lock) error {
 		return errOf(fmt.Print("sent "))
 	})
 	if err != nil {
@@ -31,6 +34,27 @@ func sendReport() {
 }
 
 func succeed(context.Context, *kunci.Lock) error { return nil }
+func fail(context.Context, *kunci.Lock) error    { return errOwn }
+
+// runs starts the job "r", and checks that it was called.
+func runs(t *testing.T, client *kunci.Client, job func(context.Context, *kunci.Lock) error, opts ...kunci.Option) error {
+	t.Helper()
+	ran, err := client.RunOnce(background, "r", daily, job, append(opts, long)...)
+	if !ran {
+		t.Errorf("the job wasn't called: %v", err)
+	}
+	return err
+}
+
+// skips starts the job "r", and returns why it wasn't called.
+func skips(t *testing.T, client *kunci.Client, opts ...kunci.Option) error {
+	t.Helper()
+	ran, err := client.RunOnce(background, "r", daily, fail, opts...)
+	if ran {
+		t.Error("the job was called")
+	}
+	return err
+}
 
 func TestOneOfThreeProcessesRunsTheJobAndALateOneSkipsIt(t *testing.T) {
 	server, _ := fixture(t)
@@ -50,35 +74,121 @@ func TestOneOfThreeProcessesRunsTheJobAndALateOneSkipsIt(t *testing.T) {
 	equal(t, receive(t, outputs), "false\n")
 }
 
-func TestAJobThatFailsPanicsOrLosesItsLockLeavesTheResourceFree(t *testing.T) {
+func TestAScheduleThatCannotWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 	server, client := fixture(t)
-	runs := func(atLeast time.Duration, job func(context.Context, *kunci.Lock) error) error {
-		t.Helper()
-		ran, err := client.RunOnce(background, "r", atLeast, job, long)
-		equal(t, ran, true)
-		return err
+	with := func(schedule kunci.Schedule, opts ...kunci.Option) error {
+		return errOf(client.RunOnce(background, "r", schedule, succeed, opts...))
 	}
-	equal(t, runs(time.Hour, func(context.Context, *kunci.Lock) error { return errOwn }), errOwn)
-	func() {
-		defer func() { equal[any](t, recover(), errOwn) }()
-		runs(time.Hour, func(context.Context, *kunci.Lock) error { panic(errOwn) })
-	}()
-	is(t, runs(time.Hour, func(_ context.Context, lock *kunci.Lock) error {
-		server.Lose(lock)
-		return nil
-	}), kunci.ErrLost)
-	server.RefuseAnswers(kuncitest.Next{Op: kuncitest.Release}, "out_of_policy")
-	equal(t, is(t, runs(time.Hour, succeed), kunci.ErrInvalid).Code, "out_of_policy")
-	equal(t, runs(time.Hour, succeed), nil)
+	for words, err := range map[string]error{
+		"is a <nil>":                      with(nil),
+		"is a *time.Duration":             with(new(time.Duration)),
+		"period of 0s":                    with(kunci.Every(0)),
+		"period of -1h":                   with(kunci.Every(-time.Hour)),
+		"86400*time.Second":               with(kunci.Every(86400)),
+		"out of range":                    with(kunci.Every(1 << 62)),
+		"for 0s would run":                with(time.Duration(0)),
+		"for -1s would run":               with(-time.Second),
+		"done of 600ns":                   with(time.Duration(600)),
+		"leave out Attempts, or give its": with(time.Hour, kunci.Attempts(2)),
+		"has 0 attempts":                  with(daily, kunci.Attempts(0)),
+		"has 1001 attempts":               with(daily, kunci.Attempts(1001)),
+		"leave out Shared":                with(daily, kunci.Shared()),
+		"needs an exclusive lock":         with(time.Hour, kunci.Permits(1, 2)),
+	} {
+		says(t, is(t, err, kunci.ErrInvalid), words)
+	}
+	equal(t, len(server.Journal().Entries), 0)
 }
 
-func TestASkipLogsUntilWhenTheResourceIsClosed(t *testing.T) {
+func TestAnErrorAPanicAndALossEachUseOneOfThreeAttempts(t *testing.T) {
+	server, client := fixture(t)
+	equal(t, runs(t, client, fail), errOwn)
+	func() {
+		defer func() { equal[any](t, recover(), errOwn) }()
+		runs(t, client, func(context.Context, *kunci.Lock) error { panic(errOwn) })
+	}()
+	err := runs(t, client, func(_ context.Context, lock *kunci.Lock) error {
+		server.Lose(lock)
+		return nil
+	})
+	equal(t, errors.Is(is(t, err, kunci.ErrLost), kunci.ErrUnrecorded), false)
+	used := is(t, skips(t, client), kunci.ErrAttemptsUsed)
+	equal(t, kunci.IsNotFree(used) && used.Retry == kunci.RetryAfter && used.After > time.Hour, true)
+}
+
+func TestAPlainDurationKeepsAJobDoneAndHasNoLimitOnAttempts(t *testing.T) {
+	_, client := fixture(t)
+	for range 4 {
+		equal(t, errOf(client.RunOnce(background, "r", time.Hour, fail, long)), errOwn)
+	}
+	equal(t, errOf(client.RunOnce(background, "r", time.Hour, succeed, long)), nil)
+	equal(t, errOf(client.RunOnce(background, "r", time.Hour, fail, long)), nil)
+}
+
+func TestOnlyAWaitThatTheClusterEndsMeansThatTheJobIsBusy(t *testing.T) {
+	server, client := fixture(t)
+	server.Hold("r")
+	equal(t, kunci.IsNotFree(is(t, skips(t, client, kunci.Wait(time.Millisecond)), kunci.ErrTimedOut)), true)
+	equal(t, kunci.IsNotFree(is(t, skips(t, client, kunci.FailIfBusy()), kunci.ErrHeld)), true)
+	ctx, cancel := context.WithTimeout(background, 50*time.Millisecond)
+	defer cancel()
+	equal(t, kunci.IsNotFree(is(t, errOf(client.RunOnce(ctx, "r", daily, fail)), kunci.ErrTimedOut)), false)
+	plain := errOf(client.Acquire(background, "r", kunci.Wait(time.Millisecond)))
+	equal(t, kunci.IsNotFree(is(t, plain, kunci.ErrTimedOut)), false)
+}
+
+func TestASuccessIsRecordedAfterALongOutageAlthoughTheContextHasEnded(t *testing.T) {
+	server, client := fixture(t)
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	equal(t, errOf(client.RunOnce(ctx, "r", daily, func(context.Context, *kunci.Lock) error {
+		cancel()
+		server.NoLeader(7 * time.Second) // a plain release gives up after 5 s
+		return nil
+	}, long)), nil)
+	equal(t, skips(t, client), nil)
+}
+
+func TestASuccessThatTheClusterRefusesIsUnrecordedAndKeepsItsCause(t *testing.T) {
+	server, client := fixture(t)
+	server.RefuseAnswers(kuncitest.Next{Op: kuncitest.Release}, "forbidden")
+	err := is(t, runs(t, client, succeed), kunci.ErrUnrecorded, kunci.ErrRefused)
+	equal(t, err.Retry, kunci.RetryNever)
+	says(t, err, "the job r has succeeded, but that couldn't be recorded, so it may run again: forbidden")
+}
+
+func TestAJobThatReleasesItsOwnLockIsDoneOnlyWithAClosingTime(t *testing.T) {
+	_, client := fixture(t)
+	err := runs(t, client, func(_ context.Context, lock *kunci.Lock) error { return lock.Release() })
+	says(t, is(t, err, kunci.ErrUnrecorded), "released its own lock")
+	equal(t, runs(t, client, func(_ context.Context, lock *kunci.Lock) error {
+		return lock.ReleaseAndStayClosed(time.Hour)
+	}), nil)
+	equal(t, skips(t, client), nil)
+}
+
+func TestTheHolderOfATransferredRunReportsItsSuccess(t *testing.T) {
+	_, client := fixture(t)
+	var lease kunci.Transferred
+	equal(t, runs(t, client, func(_ context.Context, lock *kunci.Lock) (err error) {
+		lease, err = lock.Transfer(kunci.NextHolder{Owner: "next"})
+		return err
+	}), nil)
+	is(t, skips(t, client, kunci.FailIfBusy()), kunci.ErrHeld)
+	lock, err := client.Adopt(background, lease)
+	equal(t, err, nil)
+	equal(t, lock.ReleaseAndStayClosed(time.Millisecond), nil)
+	equal(t, skips(t, client), nil)
+}
+
+func TestASkipLogsUntilWhenTheJobIsDone(t *testing.T) {
 	server, _ := fixture(t)
 	var output strings.Builder
 	client := server.Connect(kunci.Config{Logger: slog.New(slog.NewTextHandler(&output, nil))})
 	for range 2 {
-		equal(t, errOf(client.RunOnce(background, "r", 12*time.Hour, succeed)), nil)
+		equal(t, errOf(client.RunOnce(background, "r", 12*time.Hour, succeed, long)), nil)
 	}
+	says(t, &output, "a job is done")
 	_, text, _ := strings.Cut(strings.TrimSpace(output.String()), " until=")
 	until, err := time.Parse(time.RFC3339, text)
 	equal(t, err, nil)

@@ -4,6 +4,7 @@ package kunci
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -27,6 +28,8 @@ type options struct {
 	requestID        *string
 	mode             *wire.Kind
 	try, failIfBusy  bool
+	attempts         *int
+	job              *wire.Job
 }
 
 // TTL sets how long the lease lasts without a renewal, and so how long others wait for a holder that
@@ -70,22 +73,33 @@ func trying(opts []Option) []Option {
 type plan struct {
 	wire.Request // without a RequestID, each request gets a fresh one
 	timing       renewer.Timing
-	singly       bool // the lock can't belong to a session
-	failIfBusy   bool
+	singly       bool     // the lock can't belong to a session
 	session      *session // of the request under way; nil outside a session
 
 	mayBeQueued bool // a try under the current request id may have reached a queue
 }
 
 func (c *Client) plan(resource string, opts []Option) (plan, *Error) {
-	o := options{ttl: ttlDefault, owner: c.owner}
-	for _, set := range opts {
-		set(&o)
+	o := c.options(opts)
+	if o.attempts != nil {
+		return plan{}, invalid(errors.New("only a job has attempts: leave out Attempts, or call RunOnce"))
 	}
+	return o.plan(resource)
+}
+
+func (c *Client) options(opts []Option) *options {
+	o := &options{ttl: ttlDefault, owner: c.owner}
+	for _, set := range opts {
+		set(o)
+	}
+	return o
+}
+
+func (o *options) plan(resource string) (plan, *Error) {
 	p := plan{Request: wire.Request{
 		Op: wire.Acquire, Key: resource, Owner: o.owner, TTL: o.ttl, Try: o.try, LockDelay: o.lockDelay, Kind: o.mode,
-		Metadata: o.metadata,
-	}, failIfBusy: o.failIfBusy}
+		Metadata: o.metadata, Job: o.job,
+	}}
 	err := cmp.Or(wire.CheckResource(resource), wire.CheckID("owner", o.owner),
 		checkTime("TTL", o.ttl), checkTime("lock-delay", o.lockDelay), checkMode(o.mode), wire.CheckMetadata(o.metadata))
 	if o.requestID != nil {

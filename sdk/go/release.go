@@ -7,6 +7,7 @@ import (
 	"context"
 	"time"
 
+	"kunci.example/kunci-client/internal/links"
 	"kunci.example/kunci-client/internal/wire"
 )
 
@@ -23,30 +24,44 @@ const repeatEvery = time.Second
 func (l *Lock) Release() error { return l.ReleaseAndStayClosed(0) }
 
 // ReleaseAndStayClosed is like [Lock.Release], but the lease still blocks conflicting requests until d after it was
-// granted. Use it for a job that must not run again too soon. Until then, [Client.TryAcquire] returns [ErrLockDelay].
-// If that time has already passed, this is a plain release.
+// granted. Until then, [Client.TryAcquire] returns [ErrLockDelay], and [Client.RunOnce] finds its job done. If that time
+// has already passed, the resource is free at once.
 //
 // If d exceeds the cluster's policy (closeMsMax), or lies between zero and 1 ms, the lock is released without the delay
 // and the error is [ErrInvalid].
 func (l *Lock) ReleaseAndStayClosed(d time.Duration) error {
 	if err := checkUnit("time to stay closed", d); err != nil {
-		return cmp.Or[error](l.releaseClosing(0, 0), invalid(err))
+		return cmp.Or[error](l.releaseClosing(0), invalid(err))
 	}
-	return l.releaseClosing(d, d)
+	return l.releaseClosing(d)
 }
 
-// releaseClosing keeps the resource closed for ifHeld, or for ifLost if the lock is lost and its lease is left.
-func (l *Lock) releaseClosing(ifHeld, ifLost time.Duration) error {
+func (l *Lock) releaseClosing(d time.Duration) error {
+	release := l.request(wire.Release)
+	release.Close = d
+	return l.releaseWith(release, func() *Error { return l.cell.release(release, l.session) }).orNil()
+}
+
+// releaseAsDone tells the cluster that a job's run has succeeded, and repeats that until the lease's deadline. A lock
+// that is lost already gets a plain release.
+func (l *Lock) releaseAsDone() *Error {
+	c, release := l.cell, l.request(wire.Release)
+	deadline := c.clock.Now() + l.Remaining()
+	return l.releaseWith(release, func() *Error {
+		release.Done = true
+		reply, err := c.insistUntil(release, deadline)
+		return c.settleRelease(release, l.session, reply, err)
+	})
+}
+
+// releaseWith calls giveUp for the first release of the lock, and returns the result of that release.
+func (l *Lock) releaseWith(release *wire.Request, tell func() *Error) *Error {
 	l.releaseOnce.Do(func() {
-		release := l.request(wire.Release)
-		release.Close = ifLost
-		l.releaseErr = l.giveUp(ReasonReleased, release, func() *Error {
-			release.Close = ifHeld
-			return l.cell.release(release, l.session)
-		})
+		l.releaseErr = l.giveUp(ReasonReleased, release, tell)
+		l.toldSuccess = l.releaseErr == nil && (release.Done || release.Close > 0)
 	})
 	l.reportEnd()
-	return l.releaseErr.orNil()
+	return l.releaseErr
 }
 
 // giveUp ends the lock here, and then calls tell to end its lease at the cluster. For a lock that was
@@ -78,6 +93,11 @@ func (c *cell) releaseInBackground(request wire.Request, s *session) {
 // release ends a lease. s is its session, or nil.
 func (c *cell) release(request *wire.Request, s *session) *Error {
 	reply, err := c.insist(context.Background(), request)
+	return c.settleRelease(request, s, reply, err)
+}
+
+// settleRelease returns the error of a release, and sees to it that a lease which is left will end.
+func (c *cell) settleRelease(request *wire.Request, s *session, reply links.Reply, err *Error) *Error {
 	switch {
 	case err != nil:
 	case reply.Result == wire.Released:

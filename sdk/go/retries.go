@@ -200,6 +200,20 @@ func (c *cell) insist(ctx context.Context, request *wire.Request) (links.Reply, 
 	return c.insistEvery(ctx, request, wire.Pause, nil)
 }
 
+// insistUntil is like insist, and then goes on until a deadline of the lease clock.
+func (c *cell) insistUntil(request *wire.Request, deadline time.Duration) (links.Reply, *Error) {
+	reply, err := c.insist(context.Background(), request)
+	for err != nil && c.clock.Now() < deadline {
+		ctx, cancel := context.WithTimeout(context.Background(), deadline-c.clock.Now())
+		// An error that only says that the time is up would hide the outage.
+		if later, failure := c.insist(ctx, request); failure == nil || isOutage(failure) {
+			reply, err = later, failure
+		}
+		cancel()
+	}
+	return reply, err
+}
+
 // insistEvery is insist with the pause that follows a refusal, or a failure of every connection. Unless r is nil, the
 // request goes on to the cells that r chooses.
 func (c *cell) insistEvery(

@@ -98,6 +98,8 @@ func (c command) options() (opts []kunci.Option) {
 			opts = append(opts, kunci.Metadata(c.text(name)))
 		case "id":
 			opts = append(opts, kunci.RequestID(c.text(name)))
+		case "attempts":
+			opts = append(opts, kunci.Attempts(c.number(name)))
 		case "fail_if_busy":
 			opts = append(opts, kunci.FailIfBusy())
 		}

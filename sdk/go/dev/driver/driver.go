@@ -223,7 +223,9 @@ func (p *driver) work(ctx context.Context, c command) (word string, err error) {
 		p.clock.ahead.Add(int64(c.time("leaps")))
 		return cmp.Or(stopped, choose(c.text("fails") == "true", errOwn, nil))
 	}
-	if c.has("once") {
+	if c.has("every") {
+		ran, err = p.client.RunOnce(ctx, c.text("key"), kunci.Every(c.time("every")), body, c.options()...)
+	} else if c.has("once") {
 		ran, err = p.client.RunOnce(ctx, c.text("key"), c.time("once"), body, c.options()...)
 	} else {
 		err = p.client.Do(ctx, c.text("key"), body, c.options()...)
@@ -238,6 +240,8 @@ func (p *driver) work(ctx context.Context, c command) (word string, err error) {
 		return "not_entered kind=" + answer("", err), nil
 	case err == errOwn:
 		return "own_error", nil
+	case errors.Is(err, kunci.ErrUnrecorded):
+		return "unrecorded", nil
 	case errors.Is(err, kunci.ErrLost):
 		return "stopped", nil
 	default:

@@ -129,7 +129,7 @@ func (a *Answer) Passing() bool {
 		return true
 	case "invalid", "out_of_policy", "tls_required", "unauthenticated", "forbidden", "held", "lock_delay",
 		"timed_out", "cancelled", "lease_ended", "not_holder", "request_id_reused", "over_limit", "rate_limited",
-		"other_mode", "closed", "waiters_ahead":
+		"other_mode", "closed", "waiters_ahead", "done", "attempts_used":
 		return false
 	default:
 		// This is outcome_unknown, or a code of a later version. An acquire has its own time limit for a move.
@@ -139,9 +139,6 @@ func (a *Answer) Passing() bool {
 
 // IsMoving reports whether the answer says that the resource is moving to another cell.
 func (a *Answer) IsMoving() bool { return a.Code == "not_ready" && a.reason == "moving" }
-
-// FollowsRelease reports whether a release keeps the resource closed, and not an expiry, an operator or a restore.
-func (a *Answer) FollowsRelease() bool { return a.Code == "lock_delay" && a.reason == "" }
 
 // Pause returns the time from a passing refusal to the next try.
 func (a *Answer) Pause() time.Duration { return min(cmp.Or(a.RetryAfter, Pause), Pause) }

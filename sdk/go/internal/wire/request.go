@@ -24,9 +24,6 @@ const (
 	// SessionIDBytesMax is the longest id of a session.
 	SessionIDBytesMax = 16
 
-	// NoLease is the lease id of 16 zero bytes, which no lease has.
-	NoLease = "AAAAAAAAAAAAAAAAAAAAAA"
-
 	// Version is the version of the protocol that this client speaks.
 	Version = 3
 )
@@ -58,9 +55,7 @@ func (op Op) hasKey() bool {
 }
 
 // GivesUp reports whether the request ends a lease or a wait.
-func (r *Request) GivesUp() bool {
-	return r.Op == Release && r.LeaseID != NoLease || r.Op == Transfer || r.Op == Cancel
-}
+func (r *Request) GivesUp() bool { return r.Op == Release || r.Op == Transfer || r.Op == Cancel }
 
 // A Request has the fields of all operations. Each uses its own.
 type Request struct {
@@ -74,8 +69,10 @@ type Request struct {
 	Try              bool          // Acquire: don't wait at all
 	Wait             time.Duration // Acquire without Try: at least 1 ms, or zero for no limit
 	Kind             *Kind         // Acquire: nil for one exclusive lock
+	Job              *Job          // Acquire: nil unless it starts a job
 	LeaseID          string        // Renew, Release, Transfer
 	Close            time.Duration // Release: until how long after the grant the resource stays closed
+	Done             bool          // Release: the run of a job has succeeded
 	Caller           string        // Transfer: empty for the client's own
 	AccessToken      string        // Hello
 	Session          *Session      // Begin, Keep, List, End; Acquire and Release: nil outside a session
@@ -94,6 +91,12 @@ type Kind struct {
 	Shared             bool
 	Permits, PermitsOf int
 	Also               []string // the resources besides the key
+}
+
+// A Job is the schedule of a start. It has either Every or AtLeast.
+type Job struct {
+	Every, AtLeast time.Duration
+	Attempts       int // with Every: zero for the cluster's default
 }
 
 // Append appends the request's line, with its end.
@@ -117,6 +120,7 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 		b = appendText(b, " req=", r.RequestID)
 		b = appendText(b, " owner=", r.Owner)
 		b = appendSecondsIfAny(b, " delay=", r.LockDelay)
+		b = r.Job.append(b)
 		if r.Metadata != "" {
 			b = base64.RawURLEncoding.AppendEncode(append(b, " meta="...), []byte(r.Metadata))
 		}
@@ -128,6 +132,9 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 	case Release:
 		b = appendText(b, " ", r.LeaseID)
 		b = appendSecondsIfAny(b, " close=", r.Close)
+		if r.Done {
+			b = append(b, " done=true"...)
+		}
 		b = r.Session.appendNamed(b)
 	case Transfer:
 		b = appendText(b, " ", r.LeaseID)
@@ -168,6 +175,16 @@ func (s *Session) appendNamed(b []byte) []byte {
 		return b
 	}
 	return appendText(appendText(b, " session=", s.ID), " secret=", s.Secret)
+}
+
+func (j *Job) append(b []byte) []byte {
+	if j == nil {
+		return b
+	}
+	if b = appendSecondsIfAny(b, " every=", j.Every); j.Attempts > 0 {
+		b = strconv.AppendInt(append(b, " attempts="...), int64(j.Attempts), 10)
+	}
+	return appendSecondsIfAny(b, " at_least=", j.AtLeast)
 }
 
 func (k *Kind) append(b []byte) []byte {
