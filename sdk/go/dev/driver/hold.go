@@ -68,7 +68,7 @@ func (h *holder) attempt() (err error) {
 	if h.text("way") != "once" {
 		return h.client.Do(ctx, h.text("key"), body, opts...)
 	}
-	ran, err := h.client.RunOnce(ctx, h.text("key"), h.time("at_least"), body, opts...)
+	ran, err := h.client.RunOnce(ctx, h.text("key"), h.time("at_least"), body, append(opts, kunci.FailIfBusy())...)
 	h.skipped = !ran
 	return err
 }
