@@ -4,7 +4,15 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { type AcquireOptions, Client, type HeldLock, type LockEvent, LockLostError, lockedJob } from "kunci-client";
+import {
+  type AcquireOptions,
+  Client,
+  type HeldLock,
+  KunciError,
+  type LockEvent,
+  LockLostError,
+  lockedJob,
+} from "kunci-client";
 import { TestClock } from "kunci-client/testing";
 import { Command } from "./command.js";
 import { describe } from "./describe.js";
@@ -206,7 +214,9 @@ function stop(key: string): Promise<string> {
 }
 
 async function work(command: Command, signal: AbortSignal): Promise<string> {
-  const [atLeastMs, leapMs] = [command.numberIf("once"), command.numberIf("leaps")];
+  const leapMs = command.numberIf("leaps");
+  const [everyMs, attempts, atLeastMs] = ["every", "attempts", "once"].map((name) => command.numberIf(name));
+  const isJob = (everyMs ?? attempts ?? atLeastMs) !== undefined;
   let hasEntered = false;
   const body = async (lock: HeldLock) => {
     hasEntered = true;
@@ -216,17 +226,18 @@ async function work(command: Command, signal: AbortSignal): Promise<string> {
     return "finished";
   };
   try {
-    if (atLeastMs === undefined) return await client.with(command.key, { ...optionsOf(command), signal }, body);
+    if (!isJob) return await client.with(command.key, { ...optionsOf(command), signal }, body);
     const { ttlMs, shared, permits } = optionsOf(command);
     // The types of a job's options have no mode, but a program in JavaScript can pass one.
     const mode = { ...(shared && { shared }), ...(permits && { permits }) };
-    const options = { ...mode, ttlMs, failIfBusy: command.flagIf("fail_if_busy") };
-    const result = await lockedJob(command.key, { ...options, client, atLeastMs, signal }, body)();
+    const options = { ...mode, ttlMs, everyMs, attempts, atLeastMs, failIfBusy: command.flagIf("fail_if_busy") };
+    const result = await lockedJob(command.key, { ...options, client, signal }, body)();
     return result.ran ? result.value : "skipped";
   } catch (error) {
     if (!hasEntered) return `not_entered kind=${describe(error)}`;
     if (error === ownError) return "own_error";
     if (error instanceof LockLostError) return "stopped";
+    if (error instanceof KunciError && error.kind === "unrecorded") return "unrecorded";
     throw error;
   }
 }

@@ -1,4 +1,4 @@
-// A job that every instance of a service schedules with node-cron, and that one of them runs.
+// A job that every instance of a service schedules with node-cron, and that succeeds once a day.
 //
 //   node cron-job.js [SCHEDULE]
 
@@ -6,15 +6,14 @@ import { Client, KunciError, lockedJob } from "kunci-client";
 import cron from "node-cron";
 
 function onAcquire(resource: string, _waitedMs: number, error: unknown): void {
-  if (!(error instanceof KunciError) || error.kind !== "lock_delay") return;
-  console.log(`${resource} is closed until ${new Date(Date.now() + (error.retryAfterMs ?? 0)).toISOString()}`);
+  if (!(error instanceof KunciError) || error.kind !== "done") return;
+  console.log(`${resource} is done until ${new Date(Date.now() + (error.retryAfterMs ?? 0)).toISOString()}`);
 }
 
 const client = await Client.connect({ hooks: { onAcquire } });
-const report = lockedJob("nightly-report", { client, atLeastMs: 600_000 }, async (lock) => {
+const report = lockedJob("nightly-report", { client, everyMs: 86_400_000 }, async (lock) => {
   console.log(`reporting under token ${lock.token}`);
 });
 
-// With daylight saving, a local time may come twice in a day, or not at all.
-const task = cron.schedule(process.argv[2] ?? "0 3 * * *", report, { timezone: "UTC" });
+const task = cron.schedule(process.argv[2] ?? "0 3 * * *", report);
 task.on("execution:finished", ({ execution }) => console.log(execution?.result.ran ? "finished" : "skipped"));

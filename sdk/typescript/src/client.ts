@@ -38,7 +38,8 @@ import { Watch } from "./watch.js";
  * A client of one cluster, or of a federation of them. A program needs one, however many locks it holds.
  *
  * A resource name has 1 to 256 bytes of UTF-8 in NFC, without control characters or white space at its ends.
- * The client keeps the process alive only while one of its calls is under way. A lock that is held at exit expires.
+ * The client keeps the process alive only while one of its calls is under way. A lock that is held at exit expires,
+ * except that of a {@link lockedJob} which exits with 0.
  */
 export class Client implements AsyncDisposable {
   readonly #core: Core;
@@ -219,8 +220,8 @@ export class Client implements AsyncDisposable {
 
   /**
    * Refuses new calls, ends waiting calls and watches, and resolves when pending releases and cancellations are done,
-   * which takes at most 10 s. Held locks stay held and renewed, because their work may continue. The connections close
-   * when the last of them ends.
+   * which takes at most 10 s. Only the report of a job's success may take longer, until its lease ends. Held locks stay
+   * held and renewed, because their work may continue. The connections close when the last of them ends.
    */
   close(): Promise<void> {
     return this.#core.close();

@@ -46,7 +46,7 @@ export class Core implements HoldingContext {
     }
   }
 
-  /** An election or a job passes its own way to `ask` the engine. */
+  /** An election passes its own way to `ask` the engine. */
   acquire(
     spec: LockSpec,
     signal: AbortSignal | undefined,

@@ -9,6 +9,9 @@ import type { Loss } from "./lease/state.js";
  * - `invalid`: a name, a time, an address or a file can't be used, or the cluster's policy forbids a value.
  * - `held`, `lock_delay`, `resource_closed`, `waiters_ahead`: the resource isn't free. `tryAcquire` returns `null`
  *   in place of these.
+ * - `done`: a job is done. Only {@link Hooks.onAcquire} gets this error, because {@link lockedJob} skips such a job.
+ * - `attempts_used`: all attempts of a job's period have failed.
+ * - `unrecorded`: a job has succeeded, but the cluster may not know that, so the job may run again.
  * - `timed_out`: the wait was over before the resource was free.
  * - `cancelled`: the request, or an earlier one with its id, was cancelled.
  * - `lease_ended`: the lease ended before the caller got the lock.
@@ -27,6 +30,9 @@ export type ErrorKind =
   | "lock_delay"
   | "resource_closed"
   | "waiters_ahead"
+  | "done"
+  | "attempts_used"
+  | "unrecorded"
   | "timed_out"
   | "cancelled"
   | "lease_ended"
@@ -66,7 +72,7 @@ export class KunciError extends Error {
   readonly retryAfterMs: number | undefined;
   /** The server's code, such as `forbidden`, when a server refused. `docs/errors.md` lists the codes. */
   readonly code: string | undefined;
-  /** The resource of the lock, when {@link kind} is `uncertain` or `lost`. */
+  /** The resource of the lock, when {@link kind} is `uncertain`, `lost` or `unrecorded`. */
   readonly resource: string | undefined;
 
   /** Makes an error, as a test double of the client may need to. */
@@ -81,18 +87,16 @@ export class KunciError extends Error {
   }
 
   /**
-   * Whether a try found the resource held, in a lock-delay, closed by an operator, or waited for. Its work may not be
-   * done, so try again later. See {@link JobOptions.failIfBusy}.
+   * Whether a try found the resource held, in a lock-delay, closed by an operator, or waited for. For a
+   * {@link lockedJob} it is also true when the wait as a standby is over, or the period has no attempt left. The work
+   * may not be done, so try again later.
    */
   get isBusy(): boolean {
-    return BUSY_KINDS.includes(this.kind) && !(this instanceof DoneError);
+    return BUSY_KINDS.includes(this.kind);
   }
 }
 
-const BUSY_KINDS: readonly ErrorKind[] = ["held", "lock_delay", "resource_closed", "waiters_ahead"];
-
-/** The refusal of a try after a release that keeps the resource closed. */
-export class DoneError extends KunciError {}
+const BUSY_KINDS: readonly ErrorKind[] = ["held", "lock_delay", "resource_closed", "waiters_ahead", "attempts_used"];
 
 export function isNotFree(error: unknown): boolean {
   return hasKind(error, ...BUSY_KINDS);
@@ -151,6 +155,14 @@ export function leaseEnded(how: Loss): KunciError {
 export function uncertain(resource: string, remainingMs: number): KunciError {
   const message = `no renewal of the lock on ${resource} gets through, with ${remainingMs} ms left: start no new work`;
   return new KunciError(message, { kind: "uncertain", certainty: "not_applied", retry: "anytime", resource });
+}
+
+/** The call isn't to be repeated, because that would run the job again. */
+export function unrecorded(resource: string, cause: unknown): KunciError {
+  const message = `the job ${resource} has succeeded, but that isn't recorded, so it may run again: ${messageOf(cause)}`;
+  const code = cause instanceof KunciError ? cause.code : undefined;
+  const fields = { kind: "unrecorded", certainty: "unknown", retry: "never", code, resource } as const;
+  return new KunciError(message, fields, cause instanceof Error ? { cause } : undefined);
 }
 
 export function unreachable(why: string, certainty: Certainty): KunciError {

@@ -4,8 +4,8 @@
 // program has forgotten.
 
 import type { Clock } from "./clock.js";
-import type { Engine, KeptLease, LeaseNames } from "./engine/engine.js";
-import { hasKind, LockLostError, messageOf, warn } from "./errors.js";
+import type { DoneRelease, Engine, KeptLease, LeaseNames } from "./engine/engine.js";
+import { LockLostError, messageOf, warn } from "./errors.js";
 import type { Hooks } from "./hooks.js";
 import { isEnding, type LockState, type Loss, lossAt, remainingAt, stateAt } from "./lease/state.js";
 import { keepAlive, soon } from "./timers.js";
@@ -36,6 +36,7 @@ export class Holding {
   #loss: Loss | undefined;
   #isEndedInTime = false;
   #release: Promise<void> | undefined;
+  #isLeftOpen = false;
   // Most locks are released before anybody asks for these, so they are made on demand.
   #error: LockLostError | undefined;
   #controller: AbortController | undefined;
@@ -61,6 +62,11 @@ export class Holding {
   /** Whether the program released or transferred the lock while it was still held. */
   get isEndedInTime(): boolean {
     return this.#isEndedInTime;
+  }
+
+  /** Whether it was released in time, and with neither a closing time nor the success of a job. */
+  get isLeftOpen(): boolean {
+    return this.#isLeftOpen;
   }
 
   get queueLength(): number {
@@ -104,20 +110,31 @@ export class Holding {
     if (!this.signal.aborted) this.#controller?.abort(reason);
   }
 
-  release(closeMs = 0, closeMsIfLost: number = closeMs): Promise<void> {
+  release(closeMs = 0): Promise<void> {
     const { loss } = this.read();
     if (this.#release) return this.#release;
     if (!loss) {
       this.#isEndedInTime = true;
+      this.#isLeftOpen = closeMs === 0;
       this.#release = this.#reportingLoss(this.#context.engine.release(this.names, closeMs));
       this.#end("released");
       return this.#release;
     }
     // After the client's own deadline the server may still count the lease. A release spares others the wait.
-    if (!isEnding(loss)) void this.#context.engine.release(this.names, closeMsIfLost);
+    if (!isEnding(loss)) void this.#context.engine.release(this.names, closeMs);
     const certainty = isEnding(loss) ? "not_applied" : "unknown";
     this.#release = Promise.reject(new LockLostError(this.names.resource, loss, certainty));
     return this.#release;
+  }
+
+  /** Releases with the report that a job has succeeded. For a lock that has ended, it does and returns nothing. */
+  releaseAsDone(): DoneRelease | undefined {
+    if (this.read().loss) return undefined;
+    const release = this.#context.engine.releaseAsDone(this.names, this.#lease.facts.deadline);
+    this.#isEndedInTime = true;
+    this.#release = this.#reportingLoss(release.confirmed);
+    this.#end("released");
+    return release;
   }
 
   async transfer(to: Recipient): Promise<Transferred> {
@@ -137,18 +154,15 @@ export class Holding {
    * Releases at the end of a scope, where an error would hide the program's own. Returns a loss that the
    * release has met, unless the program has ended the lock itself and so has that result.
    */
-  async leave(closeMs = 0): Promise<LockLostError | undefined> {
+  async leave(): Promise<LockLostError | undefined> {
     const isFirst = this.#release === undefined && !this.#isEndedInTime;
     try {
-      // A job whose lock is lost fails, so it must not look done.
-      await this.release(closeMs, 0);
+      await this.release();
     } catch (error) {
       if (!isFirst) return undefined;
       if (error instanceof LockLostError) return error;
       const next = this.names.session ? "the client goes on trying" : "has to expire";
-      const isCloseRefused = closeMs > 0 && hasKind(error, "invalid");
-      const result = isCloseRefused ? "was released, but doesn't stay closed" : `wasn't released, and ${next}`;
-      warn(`the lock on ${this.names.resource} ${result}: ${messageOf(error)}`);
+      warn(`the lock on ${this.names.resource} wasn't released, and ${next}: ${messageOf(error)}`);
     }
     return undefined;
   }

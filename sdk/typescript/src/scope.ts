@@ -10,6 +10,9 @@ import { refuseGenerator, warnIfLazy } from "./unfinished.js";
 
 type Body<T> = (lock: HeldLock) => T | PromiseLike<T>;
 
+/** Takes the place of {@link Holding.leave} after a body that has returned while its lock wasn't lost. */
+type Leave = () => Promise<LockLostError | undefined>;
+
 /** How a scope has ended. Its lock is released by then. */
 interface ScopeEnd<T> {
   /** It is missing if the lock was lost before the body began. */
@@ -24,9 +27,9 @@ export async function runUnder<T>(
   holding: Holding,
   signal: AbortSignal | undefined,
   body: Body<T>,
-  closeMsAfterSuccess = 0,
+  leaveAfterSuccess?: Leave,
 ): Promise<T> {
-  const { result, lost } = await runScope(holding, signal, body, closeMsAfterSuccess);
+  const { result, lost } = await runScope(holding, signal, body, leaveAfterSuccess);
   if (result?.status === "rejected") throw result.reason;
   if (lost || !result) throw lost;
   return result.value;
@@ -37,7 +40,7 @@ export async function runScope<T>(
   holding: Holding,
   signal: AbortSignal | undefined,
   body: Body<T>,
-  closeMsAfterSuccess = 0,
+  leaveAfterSuccess?: Leave,
 ): Promise<ScopeEnd<T>> {
   const stopListening = onAbort(signal, (reason) => holding.interrupt(reason));
   const lock = new HeldLock(holding, "scope");
@@ -51,7 +54,9 @@ export async function runScope<T>(
   stopListening();
   const hasFailedCheck = failedChecks.has(lock);
   const lost = lossOf(holding);
-  const late = await holding.leave(result?.status === "fulfilled" && !lost ? closeMsAfterSuccess : 0);
+  const late = await (leaveAfterSuccess && result?.status === "fulfilled" && !lost
+    ? leaveAfterSuccess()
+    : holding.leave());
   return { result, lost: lost ?? (late && new LockLostError(late.resource, late.reason, "unknown")), hasFailedCheck };
 }
 

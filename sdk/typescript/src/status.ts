@@ -41,7 +41,7 @@ export interface HeldStatus {
 export interface FreeStatus {
   /** Distinguishes this status from a {@link HeldStatus}. */
   readonly held: false;
-  /** How long a lock-delay or a release with `closeMs` still keeps the resource closed, in milliseconds, or 0. */
+  /** How long a lock-delay, a job that is done or a release with `closeMs` keeps the resource closed, in milliseconds, or 0. */
   readonly lockDelayMs: number;
   /** How many requests wait: for the resource to open, for other resources, or without a connection. */
   readonly queueLength: number;

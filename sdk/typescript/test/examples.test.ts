@@ -56,7 +56,7 @@ for (const [module, moduleResolution, endings] of [
       declare global { interface AbortSignal {} }
       export const client: Promise<Client> = TestServer.start().then((server) => server.client());
       // @ts-expect-error A token is a number.
-      lockedJob("r", {}, (lock): string => lock.token);`;
+      lockedJob("r", { everyMs: 60_000 }, (lock): string => lock.token);`;
     const files = endings.map((ending) => join(PROJECT, `${module}.${ending}`));
     for (const file of files) writeFileSync(file, source);
     const common = { strict: true, target: "es2020", lib: ["es2020"], types: [], skipDefaultLibCheck: true };

@@ -3,103 +3,171 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { test } from "node:test";
-import { Client, lockedJob } from "../src/index.js";
-import { specOf } from "../src/options.js";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type JobOptions, lockedJob } from "../src/index.js";
 import { TestClock, TestServer } from "../src/testing.js";
-import { fakeNode, listen } from "./support/fake-node.js";
-import { ENGINES, setVariables, until, warningsOf } from "./support/helpers.js";
+import { listen } from "./support/fake-node.js";
+import { ENGINES, setVariables, until, untilQueue } from "./support/helpers.js";
 import { commandLine } from "./support/nodes.js";
+import { relay } from "./support/relay.js";
 
 const DAY_MS = 86_400_000;
+const DAILY = { everyMs: DAY_MS, ttlMs: 600_000 };
+const UNRECORDED = { kind: "unrecorded", retry: "never", message: /^the job r has succeeded, .* may run again/ };
 const mustNotRun = () => assert.fail("it ran");
+const fail = () => Promise.reject(new Error("its own"));
+
+/** Starts a run that goes on until the test gives it an ending. */
+async function beginRun(options: JobOptions) {
+  let end: ((ending: unknown) => void) | undefined;
+  const call = lockedJob("r", options, () => new Promise((resolve) => (end = resolve)))();
+  call.catch(() => {});
+  await until(() => end);
+  return (ending?: unknown) => {
+    end?.(ending);
+    return call;
+  };
+}
 
 test("a job gets its lock and the call's arguments, and the call says whether it ran", async (t) => {
   const client = await (await TestServer.forTest(t)).client();
-  const job = lockedJob("r", { client, atLeastMs: 600_000 }, (lock, word: string) => `${word} ${lock.owner}`);
-  assert.deepEqual([await job("by"), await job("again")], [{ ran: true, value: `by ${client.owner}` }, { ran: false }]);
+  for (const [resource, schedule] of Object.entries({ a: DAILY, b: { atLeastMs: 600_000 } })) {
+    const job = lockedJob(resource, { client, ...schedule }, (lock, word: string) => `${word} ${lock.owner}`);
+    assert.deepEqual(
+      [await job("by"), await job("again")],
+      [{ ran: true, value: `by ${client.owner}` }, { ran: false }],
+    );
+  }
 });
 
-test("a deadline that passes between a job's end and its release doesn't make the job done", async (t) => {
-  const [node, clock] = [await fakeNode(t), new TestClock()];
-  const holding = await Client.coreOf(await node.client({ clock })).acquire(specOf("r", {}, "o"), undefined);
-  clock.leap(30_000);
-  assert.equal((await holding.leave(600_000))?.reason, "deadline");
-  await until(() => node.heard("R").length > 0);
-  assert.doesNotMatch(String(node.heard("R")[0]?.line), /close=/);
+test("the hook hears of a skip, and when the job can run again", async (t) => {
+  const onAcquire = t.mock.fn();
+  const client = await (await TestServer.forTest(t)).client({ hooks: { onAcquire } });
+  const job = lockedJob("r", { client, ...DAILY }, () => {});
+  await job();
+  await job();
+  const { kind, isBusy, retryAfterMs } = onAcquire.mock.calls[1]?.arguments[2] ?? {};
+  assert.deepEqual([kind, isBusy, retryAfterMs > DAY_MS / 2], ["done", false, true]);
+});
+
+test("a job whose lock is lost before it returns isn't done", async (t) => {
+  const [node, clock] = [await relay(t, await TestServer.forTest(t)), new TestClock()];
+  const options = { client: await node.client({ clock }), ...DAILY };
+  await assert.rejects(lockedJob("r", options, () => clock.leap(DAILY.ttlMs))(), { kind: "lost", reason: "deadline" });
+  assert.deepEqual(await lockedJob("r", options, () => 7)(), { ran: true, value: 7 });
+});
+
+test("a job that releases its lock itself is unrecorded, unless it keeps the resource closed", async (t) => {
+  const options = { client: await (await TestServer.forTest(t)).client(), ...DAILY };
+  const job = lockedJob("r", options, (lock, closeMs: number) => lock.release({ closeMs }));
+  await assert.rejects(job(0), UNRECORDED);
+  assert.deepEqual([await job(600_000), await job(0)], [{ ran: true, value: undefined }, { ran: false }]);
 });
 
 for (const renewOn of ENGINES) {
-  test(`an atLeastMs beyond the policy is refused before each job (${renewOn})`, async (t) => {
-    const server = await TestServer.forTest(t);
-    const client = await server.client({ renewOn });
+  test(`a time beyond the policy is refused before the job (${renewOn})`, async (t) => {
+    const client = await (await TestServer.forTest(t)).client({ renewOn });
     const refusal = { kind: "invalid", code: "out_of_policy", certainty: "not_applied", retry: "never" };
-    await assert.rejects(lockedJob("r", { client, atLeastMs: 35 * DAY_MS + 1 }, mustNotRun)(), refusal);
-    await assert.rejects(lockedJob("r", { client, atLeastMs: Number.MAX_SAFE_INTEGER }, mustNotRun)(), {
-      kind: "invalid",
-    });
-
-    const job = lockedJob("r", { client, atLeastMs: 600_000 }, mustNotRun);
-    await assert.rejects(job(), { message: "it ran" });
-    await commandLine({ KUNCI_ENDPOINTS: server.endpoint })("policy closeMsMax=1m");
-    await assert.rejects(job(), { ...refusal, message: /^atLeastMs is 600000 .*use less, or raise closeMsMax/ });
+    for (const schedule of [{ atLeastMs: 35 * DAY_MS + 1 }, { everyMs: 35 * DAY_MS + 1 }, { everyMs: 60 }]) {
+      await assert.rejects(lockedJob("r", { client, ...schedule }, mustNotRun)(), refusal);
+    }
+    const longest = lockedJob("r", { client, everyMs: Number.MAX_SAFE_INTEGER }, mustNotRun);
+    await assert.rejects(longest(), { kind: "invalid" });
   });
 
-  test(`with failIfBusy only a job that is done is skipped (${renewOn})`, async (t) => {
+  test(`a standby takes over from a failed run, and the next one leaves at its success (${renewOn})`, async (t) => {
+    const client = await (await TestServer.forTest(t)).client({ renewOn });
+    const options = { client, ...DAILY };
+    const end = await beginRun(options);
+    const first = lockedJob("r", options, () => 7)();
+    await untilQueue(client, "r", 1);
+    const second = lockedJob("r", options, mustNotRun)();
+    await untilQueue(client, "r", 2);
+    await assert.rejects(end(fail()), { message: "its own" });
+    assert.deepEqual(await Promise.all([first, second]), [{ ran: true, value: 7 }, { ran: false }]);
+  });
+
+  test(`a job is busy when its attempts are used, and when an operator has closed it (${renewOn})`, async (t) => {
+    const server = await TestServer.forTest(t);
+    const kunci = commandLine({ KUNCI_ENDPOINTS: server.endpoint });
+    const job = lockedJob("r", { client: await server.client({ renewOn }), ...DAILY, attempts: 2 }, fail);
+    await assert.rejects(job(), { message: "its own" });
+    await assert.rejects(job(), { message: "its own" });
+    await assert.rejects(job(), { isBusy: true, kind: "attempts_used", code: "attempts_used", retry: "after" });
+    await kunci("open r");
+    await kunci("close r --for 1h --reason test");
+    await assert.rejects(job(), { isBusy: true, code: "closed" });
+  });
+
+  test(`a standby gives up when the period is over (${renewOn})`, async (t) => {
+    const server = await TestServer.forTest(t);
+    await server.freeze();
+    const options = { client: await server.client({ renewOn }), ...DAILY, everyMs: 60_000 };
+    const end = await beginRun(options);
+    const standby = assert.rejects(lockedJob("r", options, mustNotRun)(), { isBusy: true, code: "timed_out" });
+    await untilQueue(options.client, "r", 1);
+    await server.advance(61_000);
+    await standby;
+    await end();
+  });
+
+  test(`with failIfBusy a call doesn't stand by, and still skips a job that is done (${renewOn})`, async (t) => {
     const server = await TestServer.forTest(t);
     await server.freeze();
     const options = { client: await server.client({ renewOn }), atLeastMs: 600_000 };
     const job = lockedJob("r", { ...options, failIfBusy: true }, () => 7);
-    for (const how of ["expired", "forced"] as const) {
-      const lock = await options.client.acquire("r", { lockDelayMs: 10_000 });
-      await assert.rejects(job(), { isBusy: true, code: "held", retry: "anytime" });
-      await server.lose(lock, how);
-      await assert.rejects(job(), { isBusy: true, code: "lock_delay", retry: "after" });
-      assert.deepEqual(await lockedJob("r", options, mustNotRun)(), { ran: false });
-      await server.advance(60_000);
-    }
-    await commandLine({ KUNCI_ENDPOINTS: server.endpoint })("close r --for 10s --reason test");
-    await assert.rejects(job(), { isBusy: true, code: "closed" });
+    const lock = await options.client.acquire("r", { lockDelayMs: 10_000 });
+    await assert.rejects(job(), { isBusy: true, code: "held", retry: "anytime" });
+    await server.lose(lock);
+    await assert.rejects(job(), { isBusy: true, code: "lock_delay", retry: "after" });
     await server.advance(11_000);
     assert.deepEqual([await job(), await job()], [{ ran: true, value: 7 }, { ran: false }]);
   });
+
+  for (const sessions of [false, true]) {
+    const way = `${renewOn}, ${sessions ? "in a session" : "singly"}`;
+
+    test(`a success is reported through an outage that ends other releases (${way})`, async (t) => {
+      const server = await TestServer.forTest(t);
+      const options = { client: await server.client({ renewOn, sessions }), ...DAILY };
+      const [end, other] = [await beginRun(options), await options.client.acquire("other", { ttlMs: DAILY.ttlMs })];
+      await server.noLeader(600_000);
+      const call = end(7);
+      await sleep(500);
+      await assert.rejects(other.release(), { kind: "unavailable" });
+      await server.restoreLeader();
+      assert.deepEqual(await call, { ran: true, value: 7 });
+      assert.deepEqual(await lockedJob("r", options, mustNotRun)(), { ran: false });
+    });
+
+    test(`a success that no server confirms before the deadline is unrecorded (${way})`, async (t) => {
+      const node = await relay(t, await TestServer.forTest(t), (line) => line.includes("done=true"));
+      const clock = new TestClock();
+      const job = lockedJob("r", { client: await node.client({ renewOn, sessions, clock }), ...DAILY }, () => {});
+      const call = assert.rejects(job(), UNRECORDED);
+      await until(() => node.sent("R").length > 1);
+      clock.leap(DAILY.ttlMs);
+      await call;
+    });
+  }
 }
 
-test("a job whose atLeastMs can't be checked doesn't run, and the hook gets the error", async (t) => {
-  const node = await fakeNode(t, { R: ({ answer }) => answer("E", "code=forbidden applied=unknown") });
-  const onAcquire = t.mock.fn();
-  const job = lockedJob("r", { client: await node.client({ hooks: { onAcquire } }), atLeastMs: 1_500 }, mustNotRun);
-  await assert.rejects(job(), { code: "forbidden", certainty: "not_applied", isBusy: false });
-  assert.match(String(node.heard("R")[0]?.line), /^R r A{22} close=1.5 #/);
-  assert.equal(onAcquire.mock.calls[0]?.arguments[2].code, "forbidden");
-});
-
-test("the check of atLeastMs outlasts the outages that the acquire would", async (t) => {
-  let [outageEndsAt, isOver] = [Infinity, false];
-  const node = await fakeNode(t, {
-    R: ({ line, answer }) => {
-      if (!line.includes("A".repeat(22))) return answer("R");
-      if (isOver) return answer("E", "code=not_holder applied=no");
-      // Other releases give up after 5 s. Only a check that is sent later than that gets through.
-      outageEndsAt = Math.min(outageEndsAt, performance.now() + 5_500);
-      isOver = performance.now() > outageEndsAt;
-      return answer("E", "code=no_leader applied=no");
-    },
-  });
-  const client = await node.client({ retryTimeoutMs: 60_000 });
-  assert.deepEqual(await lockedJob("r", { client, atLeastMs: 600_000 }, () => isOver)(), { ran: true, value: true });
-});
-
-test("an atLeastMs that only the release refuses is a warning, which doesn't hide the result", async (t) => {
-  const warnings = warningsOf(t);
+test("a success whose release is refused is unrecorded", async (t) => {
   const server = await TestServer.forTest(t);
-  await server.refuseAnswers("release", "out_of_policy");
-  const options = { client: await server.client(), atLeastMs: 600_000 };
-  assert.deepEqual(await lockedJob("r", options, () => 7)(), { ran: true, value: 7 });
-  await until(() => warnings.some((text) => text.includes("doesn't stay closed")));
+  await server.refuseAnswers("release", "forbidden");
+  const job = lockedJob("r", { client: await server.client(), ...DAILY }, () => 7);
+  await assert.rejects(job(), { ...UNRECORDED, code: "forbidden" });
+});
+
+test("a success whose first answer is lost is recorded", async (t) => {
+  const server = await TestServer.forTest(t);
+  await server.dropAnswers("release");
+  const job = lockedJob("r", { client: await server.client(), ...DAILY }, () => 7);
+  assert.deepEqual([await job(), await job()], [{ ran: true, value: 7 }, { ran: false }]);
 });
 
 test("an unreachable cluster is an error, and the next call connects again", async (t) => {
-  const job = lockedJob("r", {}, () => 7);
+  const job = lockedJob("r", DAILY, () => 7);
   const broken = await listen(
     t,
     createServer((socket) => socket.destroy()),
@@ -111,14 +179,28 @@ test("an unreachable cluster is an error, and the next call connects again", asy
 });
 
 test("a malformed job is refused where it is defined, and not when it is due", () => {
-  for (const options of [
-    { waitMs: 1 },
-    { atLeastMs: "10m" },
-    { ttlMs: 1 },
-    { failIfBusy: "false" },
-    { client: Promise.resolve() },
-  ]) {
-    assert.throws(() => lockedJob("r", options as never, () => {}), { kind: "invalid" });
+  const cases: [object, RegExp][] = [
+    [{}, /neither everyMs nor atLeastMs.*everyMs: 86_400_000/],
+    [{ failIfBusy: true }, /neither everyMs nor atLeastMs/],
+    [{ ...DAILY, atLeastMs: 1 }, /keep only everyMs/],
+    [{ everyMs: 0 }, /^everyMs is 0, .*such as 86_400_000/],
+    [{ atLeastMs: 0 }, /^atLeastMs is 0, /],
+    [{ atLeastMs: 0.5 }, /^atLeastMs is 0.5, /],
+    [{ everyMs: Number.NaN }, /^everyMs is NaN/],
+    [{ everyMs: Infinity }, /^everyMs is Infinity/],
+    [{ everyMs: "1d" }, /^everyMs is of type string/],
+    [{ attempts: 2 }, /set everyMs/],
+    [{ atLeastMs: 1, attempts: 2 }, /set everyMs/],
+    ...[0, 1.5, 1_001, "3"].map((attempts): [object, RegExp] => [{ ...DAILY, attempts }, /from 1 to 1000/]),
+    [{ ...DAILY, shared: true }, /leave out shared and permits/],
+    [{ ...DAILY, permits: { count: 1, of: 2 } }, /leave out shared and permits/],
+    [{ every: DAY_MS }, /no option "every": expected everyMs/],
+    [{ ...DAILY, ttlMs: 1 }, /TTL|ttlMs/],
+    [{ ...DAILY, failIfBusy: "false" }, /^failIfBusy/],
+    [{ ...DAILY, client: Promise.resolve() }, /^client/],
+  ];
+  for (const [options, message] of cases) {
+    assert.throws(() => lockedJob("r", options, () => {}), { kind: "invalid", message });
   }
-  assert.throws(() => lockedJob("r", {}, function* () {}), { kind: "invalid" });
+  assert.throws(() => lockedJob("r", DAILY, function* () {}), { kind: "invalid" });
 });

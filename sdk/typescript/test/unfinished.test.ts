@@ -16,7 +16,7 @@ test("a job that returns a generator or an Observable is done, with one warning"
   for (const [at, value] of [(function* () {})(), (async function* () {})(), observable].entries()) {
     const body = async () => value;
     assert.equal(await client.with(`lazy${at}`, {}, body), value);
-    const job = lockedJob(`lazy${at}`, { client, atLeastMs: 600_000 }, body);
+    const job = lockedJob(`lazy${at}`, { client, everyMs: 600_000 }, body);
     assert.deepEqual([await job(), await job()], [{ ran: true, value }, { ran: false }]);
   }
   assert.equal(warnings.filter((warning) => warning.includes("doesn't cover")).length, 3);

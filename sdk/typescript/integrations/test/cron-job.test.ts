@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { TestServer } from "kunci-client/testing";
 import { startProgram } from "./program.js";
 
-const CLOSED = "nightly-report is closed until ";
+const DONE = "nightly-report is done until ";
 
 test("three processes schedule a job, and it runs once", async (t) => {
   const server = await TestServer.forTest(t);
@@ -17,7 +17,7 @@ test("three processes schedule a job, and it runs once", async (t) => {
       own.push(line);
       output.push(line);
       if (
-        count(output, CLOSED) > 0 &&
+        count(output, DONE) > 0 &&
         count(output, "finished") > 0 &&
         count(own, "finished") + count(own, "skipped") >= 3
       )
@@ -27,6 +27,6 @@ test("three processes schedule a job, and it runs once", async (t) => {
   };
   await Promise.all([runThreeTicks(), runThreeTicks(), runThreeTicks()]);
   assert.equal(count(output, "reporting"), 1);
-  const closedUntil = output.find((line) => line.startsWith(CLOSED))?.slice(CLOSED.length);
-  assert.ok(Date.parse(String(closedUntil)) > Date.now());
+  const doneUntil = output.find((line) => line.startsWith(DONE))?.slice(DONE.length);
+  assert.ok(Date.parse(String(doneUntil)) > Date.now());
 });

@@ -71,20 +71,21 @@ export class Acquisition {
 
   /** Returns whether a refusal ends only its request id, and not the wait as a whole. */
   #mayBeginAnew({ kind }: KunciError, requests: number): boolean {
-    const { wait, requestId } = this.#spec;
+    const { wait, requestId, job } = this.#spec;
     if (requestId !== undefined) return false;
     if (wait === "try") return kind === "lease_ended" && this.#hasLostSession && requests === 1;
     if (kind === "cancelled") return this.#wasDropped;
+    // The server ends a standby's wait when the job's period is over, so that standbys don't pile up.
+    if (kind === "timed_out" && job) return false;
     // The lease or the session has ended while no connection was up, or a cluster at level 8 has ended a long wait.
     return kind === "lease_ended" || (kind === "timed_out" && wait === Infinity);
   }
 
   /** Asks under a new request id. Returns the lease or the server's refusal, and throws if there is neither. */
   async #askAnew(wait: Wait): Promise<KeptLease | KunciError> {
-    const { resource, owner, timing, lockDelayMs, metadata, mode, also, requestId = randomRequestId() } = this.#spec;
-    const { ttlMs } = timing;
-    const request = { op: "A", resource, owner, requestId, ttlMs, wait, lockDelayMs, metadata, mode, also } as const;
-    if (also) checkLength(request);
+    const { timing, requestId = randomRequestId(), ...terms } = this.#spec;
+    const request = { ...terms, op: "A", requestId, ttlMs: timing.ttlMs, wait } as const;
+    if (request.also) checkLength(request);
     try {
       return await this.#askThroughOutages(request);
     } catch (error) {

@@ -9,14 +9,7 @@ import { keepAlive, steadyNow, TimeLimit, Timer } from "../timers.js";
 import type { Transferred } from "../transferred.js";
 import type { LeaseEnded, Outcome } from "../wire/answer.js";
 import { endingOf, errorOf, isMoving, PAUSE_MS, type Refusal } from "../wire/refusal.js";
-import {
-  type AcquireRequest,
-  isCloseProbe,
-  type LockRequest,
-  type Recipient,
-  type ReleaseRequest,
-  type SessionProof,
-} from "../wire/request.js";
+import type { AcquireRequest, LockRequest, Recipient, ReleaseRequest, SessionProof } from "../wire/request.js";
 import { type CleanUp, cleanUp, releaseOf, repeatAfter } from "./clean-up.js";
 import { type LeaseNames, type LockSpec, resourcesOf, type Settings } from "./engine.js";
 import { Keeper } from "./keeper.js";
@@ -31,6 +24,12 @@ const BUDGET_MS = 5_000;
 const ANSWER_WITHIN_MS = 1_000;
 /** How long closing a client may take: a cancel, and the release of the grant that it returns. */
 const CLOSE_WITHIN_MS = 2 * BUDGET_MS;
+
+interface RetryLimits {
+  readonly caller?: Cancellation;
+  /** A reading of the client's clock, which takes the place of the usual budget. */
+  readonly deadline?: number | undefined;
+}
 
 export class Cell {
   /** Its place among the cells of this client, which isn't its number in the federation. */
@@ -60,6 +59,12 @@ export class Cell {
   release(names: LeaseNames, closeMs = 0): Promise<void> {
     this.leases.remove(names.key);
     return this.#background.add(keepAlive(this.#release(releaseOf(names, closeMs))));
+  }
+
+  /** Without this release the job would run again, so it is repeated for as long as the lease certainly exists. */
+  releaseAsDone(names: LeaseNames, deadline: number): Promise<void> {
+    this.leases.remove(names.key);
+    return this.#background.add(keepAlive(this.#release({ ...releaseOf(names), isDone: true }, deadline)));
   }
 
   transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {
@@ -97,8 +102,8 @@ export class Cell {
     if (this.#reports.push(report) === 1) new Timer(1, () => this.leases.ended(this.#reports.splice(0)));
   }
 
-  async #release(request: ReleaseRequest): Promise<void> {
-    const outcome = await this.#retryOrCleanUp(request, request, request.session);
+  async #release(request: ReleaseRequest, deadline?: number): Promise<void> {
+    const outcome = await this.#retryOrCleanUp(request, request, request.session, deadline);
     if (outcome.type === "released") return;
     const error = failureOf(request.resource, outcome);
     // The policy allows no such time. The lease goes on, and nobody renews it.
@@ -153,9 +158,14 @@ export class Cell {
   }
 
   /** A lease in a session doesn't expire, so `last` goes on in the background if no server decides `request`. */
-  async #retryOrCleanUp(request: LockRequest, last: CleanUp, session: SessionProof | undefined): Promise<Outcome> {
+  async #retryOrCleanUp(
+    request: LockRequest,
+    last: CleanUp,
+    session: SessionProof | undefined,
+    deadline?: number,
+  ): Promise<Outcome> {
     try {
-      return await this.retryBriefly(request);
+      return await this.retry(request, { deadline });
     } catch (error) {
       this.#cleanUp(last, session);
       throw error;
@@ -167,14 +177,13 @@ export class Cell {
     if (request && session) void cleanUp(request, session, this.links);
   }
 
-  /** Repeats a request until a server decides it, or the budget is spent. */
-  async retryBriefly(request: LockRequest, caller?: Cancellation): Promise<Outcome> {
+  /** Repeats a request until a server decides it, or its time is over. */
+  async retry(request: LockRequest, { caller, deadline }: RetryLimits): Promise<Outcome> {
     // The end of the budget mustn't cancel the caller, who may ask another cell next.
     const cancellation = caller?.child() ?? new Cancellation();
     const round = new Round(this.links, request, ANSWER_WITHIN_MS);
-    // A probe comes before an acquire, so it must outlast the same outages.
-    const { retryTimeoutMs, outageMs = 0 } = this.settings;
-    const budgetMs = isCloseProbe(request) ? Math.max(BUDGET_MS, retryTimeoutMs, outageMs) : BUDGET_MS;
+    const { clock } = this.links;
+    const budgetMs = deadline === undefined ? BUDGET_MS : Math.ceil(deadline - clock.now());
     const retries = new Retries(budgetMs);
     const giveUpAt = steadyNow() + budgetMs;
     let limit: TimeLimit | undefined;
@@ -193,6 +202,8 @@ export class Cell {
           cancellation.cancel(retries.error(request.op === "Q" ? "not_applied" : retries.certainty));
         });
         if (attempt.type !== "none_left") retries.note(attempt);
+        // Timers stand still during a suspend, and the clock doesn't.
+        if (deadline !== undefined && clock.now() >= deadline) throw retries.error();
         if (attempt.type === "failed") continue;
         round.beginAnew();
         await round.pause(PAUSE_MS, cancellation);
@@ -205,10 +216,8 @@ export class Cell {
   }
 }
 
-/** A lease never leaves its cell, whatever a node that lags says. A status, a probe and an adoption are routed. */
-function isRepeatedHere(request: LockRequest, refusal: Refusal): boolean {
-  if (isCloseProbe(request)) return false;
-  const { op } = request;
+/** A lease never leaves its cell, whatever a node that lags says. A status and an adoption are routed. */
+function isRepeatedHere({ op }: LockRequest, refusal: Refusal): boolean {
   if (op === "R" || op === "X") return isMoving(refusal) || refusal.redirect !== undefined;
   return op === "C" && isMoving(refusal);
 }

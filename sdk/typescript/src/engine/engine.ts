@@ -8,7 +8,7 @@ import type { LinkSettings, Nodes } from "../links/links.js";
 import type { Status } from "../status.js";
 import type { Transferred } from "../transferred.js";
 import type { GrantNames } from "../wire/answer.js";
-import type { Mode, Recipient, SessionProof, Wait } from "../wire/request.js";
+import type { JobSchedule, Mode, Recipient, SessionProof, Wait } from "../wire/request.js";
 
 /** The checked options of a client. */
 export interface Settings extends LinkSettings {
@@ -34,6 +34,8 @@ export interface LockSpec {
   readonly mode: Mode | undefined;
   /** The other resources of a lock on several. Their names come after that of `resource`. */
   readonly also: readonly string[] | undefined;
+  /** It makes the acquire the start of a job. */
+  readonly job?: JobSchedule;
 }
 
 export interface LeaseNames extends GrantNames {
@@ -71,6 +73,14 @@ export interface KeptLease {
   onChange?: () => void;
 }
 
+/** A release that reports the success of a job's run. */
+export interface DoneRelease {
+  /** It rejects if a server has refused, or none has answered before the lease's deadline. */
+  readonly confirmed: Promise<void>;
+  /** Blocks until the release has ended, and returns whether it was confirmed. It needs the worker thread. */
+  readonly block?: () => boolean;
+}
+
 export interface Engine {
   /** Waits until a node has answered a hello. */
   connected(): Promise<void>;
@@ -80,10 +90,10 @@ export interface Engine {
   /** Renews a transferred lease, and keeps it. An error releases nothing. */
   adopt(spec: LockSpec, grant: GrantNames, cancellation: Cancellation): Promise<KeptLease>;
   status(resource: string, cancellation: Cancellation): Promise<Status>;
-  /** Throws `out_of_policy` if a release may not keep the resource closed for so long. It changes nothing. */
-  probeClose(resource: string, closeMs: number, cancellation: Cancellation): Promise<void>;
   /** Stops renewing a lease, and releases it within 5 s. The caller may ignore the promise. */
   release(names: LeaseNames, closeMs?: number): Promise<void>;
+  /** Stops renewing the lease of a job's run, and reports its success until the client's clock shows `deadline`. */
+  releaseAsDone(names: LeaseNames, deadline: number): DoneRelease;
   /** Stops renewing a lease, and transfers it within 5 s. After a refusal it releases the lease. */
   transfer(names: LeaseNames, to: Recipient): Promise<Transferred>;
   /** Stops renewing a lease. For a lease in a session, this means that the program has seen its deadline pass. */

@@ -7,12 +7,12 @@ import type { Nodes } from "../links/links.js";
 import type { Status } from "../status.js";
 import type { Transferred } from "../transferred.js";
 import type { GrantNames } from "../wire/answer.js";
-import { endingOf, errorOf } from "../wire/refusal.js";
-import { closeProbe, type LockRequest, type Recipient } from "../wire/request.js";
+import { errorOf } from "../wire/refusal.js";
+import type { LockRequest, Recipient } from "../wire/request.js";
 import { Acquisition } from "./acquisition.js";
 import type { Cell } from "./cell.js";
 import { Cells } from "./cells.js";
-import type { Engine, KeptLease, LeaseNames, LockSpec, Settings } from "./engine.js";
+import type { DoneRelease, Engine, KeptLease, LeaseNames, LockSpec, Settings } from "./engine.js";
 import { NotHere, Routing } from "./routing.js";
 
 export class LoopEngine implements Engine {
@@ -48,14 +48,12 @@ export class LoopEngine implements Engine {
     throw outcome.type === "refused" ? errorOf(outcome) : wrongAnswer();
   }
 
-  async probeClose(resource: string, closeMs: number, cancellation: Cancellation): Promise<void> {
-    const { outcome } = await this.#askOwner(closeProbe(resource, closeMs), cancellation);
-    if (outcome.type !== "refused") throw wrongAnswer();
-    if (!endingOf(outcome)) throw errorOf(outcome);
-  }
-
   release(names: LeaseNames, closeMs = 0): Promise<void> {
     return this.#cellOf(names).release(names, closeMs);
+  }
+
+  releaseAsDone(names: LeaseNames, deadline: number): DoneRelease {
+    return { confirmed: this.#cellOf(names).releaseAsDone(names, deadline) };
   }
 
   transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {
@@ -90,7 +88,7 @@ export class LoopEngine implements Engine {
   #askOwner(request: LockRequest, cancellation: Cancellation) {
     return new Routing(this.#cells, request.resource, cancellation).run(async (cell) => {
       const sentAt = cell.links.clock.now();
-      const outcome = await cell.retryBriefly(request, cancellation);
+      const outcome = await cell.retry(request, { caller: cancellation });
       return NotHere.from(outcome) ?? { cell, sentAt, outcome };
     });
   }

@@ -1,6 +1,6 @@
 // The messages between the clients and their worker thread.
 
-import { DoneError, type ErrorFields, KunciError, LockLostError } from "../errors.js";
+import { type ErrorFields, KunciError, LockLostError } from "../errors.js";
 import type { Loss } from "../lease/state.js";
 import type { GrantNames } from "../wire/answer.js";
 import type { Recipient } from "../wire/request.js";
@@ -28,9 +28,17 @@ export type Order =
   | { readonly type: "acquire"; readonly spec: LockSpec }
   | { readonly type: "adopt"; readonly spec: LockSpec; readonly grant: GrantNames }
   | { readonly type: "status"; readonly resource: string }
-  | { readonly type: "probeClose"; readonly resource: string; readonly closeMs: number }
   | { readonly type: "release"; readonly names: LeaseNames; readonly closeMs: number }
+  | {
+      readonly type: "releaseAsDone";
+      readonly names: LeaseNames;
+      readonly deadline: number;
+      readonly result: Int32Array;
+    }
   | { readonly type: "transfer"; readonly names: LeaseNames; readonly to: Recipient };
+
+/** The values in the shared `result` of an order. A thread whose process is exiting gets no reply, but can read them. */
+export const RESULT = { pending: 0, confirmed: 1, failed: 2 } as const;
 
 export type ToWorker =
   | ({ readonly type: "open" } & Opening)
@@ -58,15 +66,13 @@ export interface SharedLease {
 export interface PackedError extends ErrorFields {
   readonly message: string;
   readonly reason?: Loss;
-  readonly isDone: boolean;
 }
 
 export function packError(error: KunciError): PackedError {
-  return { ...error, message: error.message, isDone: error instanceof DoneError };
+  return { ...error, message: error.message };
 }
 
 export function unpackError(packed: PackedError): KunciError {
   const { message, resource, reason, certainty } = packed;
-  if (packed.isDone) return new DoneError(message, packed);
   return resource && reason ? new LockLostError(resource, reason, certainty) : new KunciError(message, packed);
 }

@@ -6,7 +6,15 @@ import { closed, KunciError } from "../errors.js";
 import { TestClock } from "../testing/test-clock.js";
 import type { KeptLease, SessionFacts } from "./engine.js";
 import { LoopEngine } from "./loop-engine.js";
-import { type Opening, type Order, packError, type SharedLease, type ToClient, type ToWorker } from "./messages.js";
+import {
+  type Opening,
+  type Order,
+  packError,
+  RESULT,
+  type SharedLease,
+  type ToClient,
+  type ToWorker,
+} from "./messages.js";
 import { SharedFacts } from "./shared-facts.js";
 
 const sessionMemories = new WeakMap<SessionFacts, SharedArrayBuffer>();
@@ -72,10 +80,10 @@ export class ServedEngine {
         return engine.adopt(order.spec, order.grant, cancellation).then((lease) => this.#share(lease));
       case "status":
         return engine.status(order.resource, cancellation);
-      case "probeClose":
-        return engine.probeClose(order.resource, order.closeMs, cancellation);
       case "release":
         return engine.release(order.names, order.closeMs);
+      case "releaseAsDone":
+        return shareResult(engine.releaseAsDone(order.names, order.deadline).confirmed, order.result);
       case "transfer":
         return engine.transfer(order.names, order.to);
       default:
@@ -99,6 +107,18 @@ export class ServedEngine {
     this.#post({ type: "changed", keys: [...this.#changedKeys] });
     this.#changedKeys.clear();
     this.#areChangesSeen = false;
+  }
+}
+
+async function shareResult(work: Promise<void>, result: Int32Array): Promise<void> {
+  try {
+    await work;
+    Atomics.store(result, 0, RESULT.confirmed);
+  } catch (error) {
+    Atomics.store(result, 0, RESULT.failed);
+    throw error;
+  } finally {
+    Atomics.notify(result, 0);
   }
 }
 

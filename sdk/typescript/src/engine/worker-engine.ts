@@ -14,12 +14,13 @@ import { keepAlive, Timer } from "../timers.js";
 import type { Transferred } from "../transferred.js";
 import type { GrantNames } from "../wire/answer.js";
 import type { Recipient } from "../wire/request.js";
-import type { Engine, KeptLease, LeaseNames, LockSpec } from "./engine.js";
+import type { DoneRelease, Engine, KeptLease, LeaseNames, LockSpec } from "./engine.js";
 import {
   type Opening,
   type Order,
   type PackedError,
   packError,
+  RESULT,
   type SharedLease,
   type ToClient,
   type ToWorker,
@@ -27,6 +28,9 @@ import {
 } from "./messages.js";
 import { SharedFacts } from "./shared-facts.js";
 import { Thread } from "./thread.js";
+
+/** How long after its deadline a release is waited for at an exit. Only a thread that is stuck or dead takes so long. */
+const STUCK_AFTER_MS = 5_000;
 
 /** The reply to an order, or why none will come. */
 type Reply = { readonly value: unknown } | { readonly error: PackedError };
@@ -76,13 +80,22 @@ export class WorkerEngine implements Engine {
     return status.held ? { ...status, permits: status.permits && { ...status.permits } } : { ...status };
   }
 
-  probeClose(resource: string, closeMs: number, cancellation: Cancellation): Promise<void> {
-    return this.#orderUntil({ type: "probeClose", resource, closeMs }, cancellation);
-  }
-
   release(names: LeaseNames, closeMs = 0): Promise<void> {
     this.#remove(names.key);
     return this.#background.add(this.#order({ type: "release", names, closeMs }));
+  }
+
+  releaseAsDone(names: LeaseNames, deadline: number): DoneRelease {
+    this.#remove(names.key);
+    const result = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    return {
+      confirmed: this.#background.add(this.#order({ type: "releaseAsDone", names, deadline, result })),
+      block: () => {
+        this.#thread.outbox.flush();
+        Atomics.wait(result, 0, RESULT.pending, deadline - this.#clock.now() + STUCK_AFTER_MS);
+        return Atomics.load(result, 0) === RESULT.confirmed;
+      },
+    };
   }
 
   async transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {

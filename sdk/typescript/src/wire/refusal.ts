@@ -1,6 +1,6 @@
 // Classifies a server's error: whether it is temporary, whether the lease ended, and its kind. See `docs/errors.md`.
 
-import { type Certainty, DoneError, type ErrorKind, KunciError } from "../errors.js";
+import { type Certainty, type ErrorKind, KunciError } from "../errors.js";
 import { type Ending, isEnding } from "../lease/state.js";
 import type { HeldStatus } from "../status.js";
 
@@ -48,6 +48,8 @@ const CODES: readonly (readonly [ErrorKind, string])[] = [
   ["lock_delay", "lock_delay"],
   ["resource_closed", "closed"],
   ["waiters_ahead", "waiters_ahead"],
+  ["done", "done"],
+  ["attempts_used", "attempts_used"],
   ["timed_out", "timed_out"],
   ["cancelled", "cancelled"],
   // A refused renewal or release has its reason in place of the code.
@@ -114,7 +116,5 @@ export function errorOf(refusal: Refusal): KunciError {
   }
   const withoutTime = kind === "resource_closed" || kind === "waiters_ahead" ? "anytime" : "never";
   const retry = retryMs === undefined ? withoutTime : "after";
-  // The node gives a reason if the lease ended without a release.
-  const ErrorClass = kind === "lock_delay" && refusal.reason === undefined ? DoneError : KunciError;
-  return new ErrorClass(`${code}: ${detailOf(refusal)}`, { kind, code, certainty, retry, retryAfterMs: retryMs });
+  return new KunciError(`${code}: ${detailOf(refusal)}`, { kind, code, certainty, retry, retryAfterMs: retryMs });
 }

@@ -13,6 +13,11 @@ export type Wait = "try" | number;
 /** How a lock is held that isn't exclusive. */
 export type Mode = "shared" | Permits;
 
+/** How long a job stays done after a success. Without `attempts`, the server's default applies. */
+export type JobSchedule =
+  | { readonly everyMs: number; readonly attempts: number | undefined }
+  | { readonly atLeastMs: number };
+
 export interface SessionProof {
   readonly id: string;
   readonly secret: string;
@@ -33,6 +38,8 @@ export interface AcquireRequest {
   readonly mode?: Mode | undefined;
   /** The other resources of a request for several. */
   readonly also?: readonly string[] | undefined;
+  /** It makes the request the start of a job. */
+  readonly job?: JobSchedule | undefined;
   /** In a session, the lease has the session's TTL. */
   readonly session?: SessionProof | undefined;
 }
@@ -52,6 +59,8 @@ export interface LeaseProof {
 export interface ReleaseRequest extends LeaseProof {
   readonly op: "R";
   readonly closeMs: number;
+  /** Whether it reports the success of a job's run. */
+  readonly isDone?: boolean;
   readonly session?: SessionProof | undefined;
 }
 
@@ -94,18 +103,6 @@ export type Request =
   | { readonly op: "H"; readonly accessToken: string | undefined }
   | { readonly op: "P" };
 
-/** The id of 16 zero bytes, which no lease has. */
-const NO_LEASE_ID = "A".repeat(22);
-
-/** Returns a release that changes nothing. A node refuses it as `out_of_policy` if it would refuse the time. */
-export function closeProbe(resource: string, closeMs: number): ReleaseRequest {
-  return { op: "R", resource, leaseId: NO_LEASE_ID, closeMs };
-}
-
-export function isCloseProbe(request: LockRequest): boolean {
-  return request.op === "R" && request.leaseId === NO_LEASE_ID;
-}
-
 export function formatRequest(request: Request, tag: number): string {
   return `${request.op}${fieldsOf(request)} #${tag}\n`;
 }
@@ -133,7 +130,7 @@ function fieldsOf(request: Request): string {
       const waitField = wait === "try" ? wait : seconds(wait === Infinity ? 0 : wait);
       const delay = lockDelayMs > 0 ? ` delay=${seconds(lockDelayMs)}` : "";
       const meta = request.metadata ? ` meta=${Buffer.from(request.metadata).toString("base64url")}` : "";
-      const optional = `${delay}${meta}${kindOf(request)}${sessionOf(session)}`;
+      const optional = `${delay}${meta}${kindOf(request)}${scheduleOf(request.job)}${sessionOf(session)}`;
       const named = `req=${encode(requestId)} owner=${encode(owner)}${optional}`;
       return ` ${encode(resource)} ${session ? "-" : seconds(ttlMs)} ${waitField} ${named}`;
     }
@@ -141,7 +138,7 @@ function fieldsOf(request: Request): string {
       return `${proofOf(request)}${ttlOf(request.ttlMs)}`;
     case "R": {
       const close = request.closeMs > 0 ? ` close=${seconds(request.closeMs)}` : "";
-      return `${proofOf(request)}${close}${sessionOf(request.session)}`;
+      return `${proofOf(request)}${close}${request.isDone ? " done=true" : ""}${sessionOf(request.session)}`;
     }
     case "X": {
       const caller = request.caller === undefined ? "" : ` caller=${encode(request.caller)}`;
@@ -174,6 +171,12 @@ function kindOf({ mode, also }: AcquireRequest): string {
   if (also) return ` also=${also.map(encode).join(",")}`;
   if (!mode) return "";
   return mode === "shared" ? " mode=shared" : ` permits=${mode.count}/${mode.of}`;
+}
+
+function scheduleOf(job: JobSchedule | undefined): string {
+  if (!job) return "";
+  if ("atLeastMs" in job) return ` at_least=${seconds(job.atLeastMs)}`;
+  return ` every=${seconds(job.everyMs)}${job.attempts === undefined ? "" : ` attempts=${job.attempts}`}`;
 }
 
 function proofOf({ resource, leaseId }: LeaseProof): string {
