@@ -60,6 +60,8 @@ record Command(String verb, Map<String, String> fields) {
             case "delay" -> request.lockDelay(time(name));
             case "id" -> request.requestId(text(name));
             case "metadata" -> request.metadata(text(name));
+            case "every" -> request.every(time(name));
+            case "attempts" -> request.attempts(number(name));
             case "fail_if_busy" -> request.failIfBusy();
             case "mode" -> request.shared();
             case "permits" -> {

@@ -35,6 +35,7 @@ import kunci.client.HeldLock;
 import kunci.client.Holder;
 import kunci.client.KunciException;
 import kunci.client.LockRequest;
+import kunci.client.LockedTask;
 import kunci.client.NextHolder;
 import kunci.client.TestClock;
 import kunci.client.Transferred;
@@ -258,15 +259,21 @@ final class Driver {
   private String work(Command command) throws InterruptedException {
     AtomicBoolean isEntered = new AtomicBoolean();
     try {
-      if (command.has("once")) {
+      if (command.has("once") || command.has("every") || command.has("attempts")) {
+        LockedTask<IOException> job = lock -> body(command, isEntered);
         boolean ran =
-            request(command).runOnce(command.time("once"), lock -> body(command, isEntered));
+            command.has("once")
+                ? request(command).runOnce(command.time("once"), job)
+                : request(command).runOnce(job);
         return ran ? "finished" : "skipped";
       }
       return request(command).call(lock -> body(command, isEntered));
     } catch (IOException e) {
       return "own_error";
     } catch (KunciException e) {
+      if (e.kind() == ErrorKind.UNRECORDED) {
+        return "unrecorded";
+      }
       if (isEntered.get() && e.kind() != ErrorKind.LOST) {
         throw e;
       }

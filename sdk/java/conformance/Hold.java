@@ -49,7 +49,7 @@ final class Hold {
     }
     LockRequest request = command.withOptions(client.lock(command.text("key")));
     if (way.equals("once")) {
-      Duration atLeast = command.has("at_least") ? command.time("at_least") : Duration.ZERO;
+      Duration atLeast = command.has("at_least") ? command.time("at_least") : Duration.ofMillis(1);
       return request.failIfBusy().runOnce(atLeast, lock -> work.run(client, lock));
     }
     request.run(lock -> work.run(client, lock));

@@ -119,6 +119,15 @@ class ProgramsTest {
   }
 
   @Test
+  void anExitInsideAJobSaysThatTheJobIsNotRecorded() throws Exception {
+    start(JDK, ExitingJob.class.getName());
+    assertEnds(0);
+    List<String> errors = Files.readAllLines(directory.resolve("errors"));
+    assertEquals(1, errors.size(), errors.toString());
+    assertTrue(errors.get(0).contains("job exits. The job isn't recorded"), errors.get(0));
+  }
+
+  @Test
   void virtualThreadsOnOneCarrierTakeTurns() throws Exception {
     start(
         newerJdk(),
@@ -201,6 +210,13 @@ class ProgramsTest {
       return version.find() && Integer.parseInt(version.group(1)) >= 21;
     } catch (IOException noJdk) {
       return false;
+    }
+  }
+
+  static final class ExitingJob {
+    public static void main(String[] arguments) throws InterruptedException {
+      Client.shared().lock("returns").every(Duration.ofDays(1)).runOnce(lock -> {});
+      Client.shared().lock("exits").every(Duration.ofDays(1)).runOnce(lock -> System.exit(0));
     }
   }
 

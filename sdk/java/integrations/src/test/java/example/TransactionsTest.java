@@ -5,15 +5,18 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NESTED;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NOT_SUPPORTED;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRED;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRES_NEW;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_SUPPORTS;
 
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
 import kunci.client.Client;
 import kunci.client.ErrorKind;
 import kunci.client.HeldLock;
@@ -175,6 +178,51 @@ class TransactionsTest {
   }
 
   @Test
+  void aJobWithAPeriodDoesNotStandByForItsOwnTransaction() throws Exception {
+    LockRequest job = request.every(HOUR);
+    TransactionStatus first = begin(PROPAGATION_REQUIRED);
+    assertTrue(job.runOnce(lock -> {}));
+    assertFalse(job.runOnce(lock -> fail("it ran twice")));
+    manager.rollback(first);
+    TransactionStatus second = begin(PROPAGATION_REQUIRED);
+    assertThrows(IOException.class, () -> job.runOnce(TransactionsTest::failingJob));
+    assertEquals(
+        ErrorKind.INVALID,
+        assertThrows(KunciException.class, () -> job.runOnce(lock -> fail("it ran"))).kind());
+    manager.commit(second);
+    TransactionStatus third = begin(PROPAGATION_REQUIRED);
+    assertTrue(job.runOnce(HeldLock::close));
+    manager.commit(third);
+    assertFalse(job.runOnce(lock -> fail("it ran twice")));
+  }
+
+  @Test
+  void aStandbyTakesOverAJobWhoseTransactionRollsBack() throws Exception {
+    LockRequest job = request.every(HOUR);
+    TransactionStatus transaction = begin(PROPAGATION_REQUIRED);
+    assertTrue(job.runOnce(lock -> {}));
+    var standby = new FutureTask<>(() -> job.runOnce(lock -> {}));
+    new Thread(standby).start();
+    while (client.status("r").queueLength() == 0) {
+      Thread.sleep(10);
+    }
+    manager.rollback(transaction);
+    assertTrue(standby.get());
+  }
+
+  @Test
+  void aJobWithoutAPeriodRunsAgainInTheTransactionInWhichItFailedOrWasUndone() throws Exception {
+    TransactionStatus transaction = begin(PROPAGATION_REQUIRED);
+    assertThrows(IOException.class, () -> request.runOnce(HOUR, TransactionsTest::failingJob));
+    TransactionStatus around = begin(PROPAGATION_NESTED);
+    assertTrue(request.runOnce(HOUR, lock -> {}));
+    manager.rollback(around);
+    assertTrue(request.runOnce(HOUR, lock -> {}));
+    manager.commit(transaction);
+    assertFalse(request.runOnce(HOUR, lock -> fail("it ran again")));
+  }
+
+  @Test
   void aJobIsUndoneWithItsOwnSavepointOnly() throws Exception {
     TransactionStatus first = begin(PROPAGATION_REQUIRED);
     TransactionStatus around = begin(PROPAGATION_NESTED);
@@ -186,6 +234,10 @@ class TransactionsTest {
     manager.rollback(begin(PROPAGATION_NESTED));
     manager.commit(second);
     assertFalse(request.runOnce(HOUR, lock -> {}));
+  }
+
+  private static void failingJob(HeldLock lock) throws IOException {
+    throw new IOException("the job's own error");
   }
 
   private TransactionStatus begin(int propagation) {

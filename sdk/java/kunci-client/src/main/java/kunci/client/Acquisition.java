@@ -370,11 +370,12 @@ final class Acquisition {
 
   /**
    * Goes on when only an unseen lease has ended, or the longest wait of a cluster at feature level
-   * 8.
+   * 8. The server ends the wait of a job's standby on purpose, so that standbys don't pile up.
    */
   private void requestEnded(KunciException error) {
+    boolean isEndless = wait instanceof Wait.NoLimit && !(wanted.claim() instanceof Claim.Start);
     boolean waitGoesOn =
-        (error.kind() == ErrorKind.TIMED_OUT && wait instanceof Wait.NoLimit)
+        (error.kind() == ErrorKind.TIMED_OUT && isEndless)
             || (error.kind() == ErrorKind.LEASE_ENDED && !(wait instanceof Wait.Try));
     if (waitGoesOn) {
       askAnew(error);

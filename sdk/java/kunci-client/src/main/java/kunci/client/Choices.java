@@ -97,7 +97,7 @@ record Choices(
 
   Wanted check(List<String> resources, String clientOwner) {
     claim.check();
-    if (resources.size() > 1 && !claim.equals(Claim.EXCLUSIVE)) {
+    if (resources.size() > 1 && !claim.isExclusive()) {
       throw Errors.invalid(
           "a lock on several resources is exclusive: leave out shared and permits");
     }

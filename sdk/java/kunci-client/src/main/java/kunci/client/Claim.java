@@ -1,6 +1,8 @@
 package kunci.client;
 
-/** The mode of an acquire, and its number of permits. */
+import java.util.OptionalInt;
+
+/** The mode of an acquire, with its number of permits or the schedule of its job. */
 sealed interface Claim {
   Claim EXCLUSIVE = new Exclusive();
   Claim SHARED = new Shared();
@@ -9,6 +11,28 @@ sealed interface Claim {
   String field();
 
   default void check() {}
+
+  default boolean isExclusive() {
+    return this instanceof Exclusive || this instanceof Start;
+  }
+
+  /** An exclusive claim that starts a job. */
+  sealed interface Start extends Claim {}
+
+  record Every(long period, OptionalInt attempts) implements Start {
+    @Override
+    public String field() {
+      String most = attempts.isEmpty() ? "" : " attempts=" + attempts.getAsInt();
+      return " every=" + Coding.seconds(period) + most;
+    }
+  }
+
+  record AtLeast(long time) implements Start {
+    @Override
+    public String field() {
+      return " at_least=" + Coding.seconds(time);
+    }
+  }
 
   record Exclusive() implements Claim {
     @Override

@@ -27,5 +27,7 @@ public enum ErrorKind {
    */
   REFUSED,
   /** The client or the election is closed. */
-  CLOSED
+  CLOSED,
+  /** A job has succeeded, but the cluster hasn't confirmed that, so the job may run again. */
+  UNRECORDED
 }

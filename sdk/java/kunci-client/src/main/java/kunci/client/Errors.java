@@ -48,6 +48,27 @@ final class Errors {
         "the wait is over; ask with a longer wait");
   }
 
+  static KunciException standbyTimedOut(String job, Certainty certainty) {
+    return new KunciException(
+        ErrorKind.TIMED_OUT,
+        certainty,
+        Retry.ANYTIME,
+        0,
+        "timed_out",
+        "the wait is over, and the job %s isn't done: `kunci status` shows who has its lock"
+            .formatted(job),
+        /* isBusy= */ true);
+  }
+
+  static KunciException unrecorded(String job, String why) {
+    return new KunciException(
+        ErrorKind.UNRECORDED,
+        Certainty.UNKNOWN,
+        Retry.NEVER,
+        "the job %s has succeeded, but that couldn't be recorded, so it may run again: %s"
+            .formatted(job, why));
+  }
+
   static KunciException leaseEnded(Loss how) {
     return new KunciException(
         ErrorKind.LEASE_ENDED,
@@ -122,6 +143,11 @@ final class Errors {
     return error instanceof KunciException e && e.code().filter(TAKEN::contains).isPresent();
   }
 
+  /** Whether an error only says that a start found its job done. */
+  static boolean isDone(KunciException error) {
+    return error.code().filter("done"::equals).isPresent();
+  }
+
   /** The text of a failure of the system, which may have no message. */
   static String words(Throwable error) {
     return Objects.requireNonNullElse(error.getMessage(), error.toString());
@@ -139,8 +165,8 @@ final class Errors {
     if (kind != ErrorKind.INVALID && kind != ErrorKind.REFUSED) {
       return new KunciException(kind, refused.certainty(), Retry.ANYTIME, 0, code, refused.words());
     }
-    boolean isTaken = TAKEN.contains(code);
-    boolean isDone = code.equals("lock_delay") && !refused.texts().containsKey("reason");
+    boolean isBusy = TAKEN.contains(code) || code.equals("attempts_used");
+    boolean isTaken = isBusy || code.equals("done");
     OptionalLong after = refused.time(isTaken ? "delay_ms" : "retry_ms");
     Retry withoutTime = isTaken ? Retry.ANYTIME : Retry.NEVER;
     return new KunciException(
@@ -150,6 +176,6 @@ final class Errors {
         after.orElse(0),
         code,
         code + ": " + refused.words(),
-        isTaken && !isDone);
+        isBusy);
   }
 }

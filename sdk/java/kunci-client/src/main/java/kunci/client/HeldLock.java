@@ -41,6 +41,9 @@ public final class HeldLock implements AutoCloseable {
   /** Null in a program without Spring's transactions. */
   private final TransactionEnd transactions;
 
+  /** What the holder's release has asked for, or null before it. */
+  private volatile Closing givenBackWith;
+
   /** The thread that began a transfer, or null. */
   volatile Thread transferredBy;
 
@@ -256,8 +259,8 @@ public final class HeldLock implements AutoCloseable {
 
   /**
    * Does the same as {@link #release}, but the lease still blocks conflicting requests until this
-   * long after it was granted. Use it for a job that must not run again too soon. If that time has
-   * passed, this is a plain release.
+   * long after it was granted. For {@link LockRequest#runOnce(LockedTask)}, the job is done until
+   * then. If that time has passed, this is a plain release.
    *
    * @throws KunciException also when the time is beyond the policy (35 days on a new cluster); then
    *     the kind is {@link ErrorKind#INVALID}, and a plain release has followed
@@ -333,18 +336,15 @@ public final class HeldLock implements AutoCloseable {
   }
 
   /**
-   * Does the same as {@link #close}, and also reports a time that the policy forbids. A lock that
-   * was lost doesn't stay closed, because its job may have stopped early.
+   * Releases the lock of a run that has succeeded. After a loss the job isn't done, because it may
+   * have stopped early.
    */
-  void closeAndStayClosed(Duration afterGrant) {
-    try {
-      if (!isGivenBack.get()) {
-        Futures.join(giveBack(Nanos.of("atLeast", afterGrant), 0));
-      }
-    } catch (KunciException e) {
-      if (e.kind() == ErrorKind.LOST || e.kind() == ErrorKind.INVALID) {
-        throw e;
-      }
+  void releaseAsDone() {
+    if (!isGivenBack.get()) {
+      Futures.join(giveBack(Closing.DONE, Closing.NONE));
+    } else if (!holding.isPassedOn && Closing.NONE.equals(givenBackWith)) {
+      throw Errors.unrecorded(
+          resource(), "the job has released its own lock; leave the release to runOnce");
     }
   }
 
@@ -399,7 +399,7 @@ public final class HeldLock implements AutoCloseable {
     Loss before = holding.passOn();
     // This settles later releases. It sends one only for a lock that was lost by the client's
     // clock.
-    giveBackNow(0, 0);
+    giveBackNow(Closing.NONE, Closing.NONE);
     return before != null
         ? CompletableFuture.failedFuture(new LockLostException(resource(), before))
         : core.submitEvenIfClosed(result -> Transfers.transfer(cell, holding, request, result));
@@ -410,29 +410,27 @@ public final class HeldLock implements AutoCloseable {
   }
 
   private CompletableFuture<Void> giveBack(Duration closed) {
-    long close = closed.isNegative() ? 0 : Nanos.of("afterGrant", closed);
-    return giveBack(close, close);
+    Closing closing = Closing.until(closed.isNegative() ? 0 : Nanos.of("afterGrant", closed));
+    return giveBack(closing, closing);
   }
 
   /** Starts the release now, or at the end of this thread's transaction and of unfinished work. */
-  private CompletableFuture<Void> giveBack(long closeIfHeld, long closeIfLost) {
-    return transactions != null
-            && !isGivenBack.get()
-            && transactions.defers(closeIfHeld, closeIfLost)
+  private CompletableFuture<Void> giveBack(Closing ifHeld, Closing ifLost) {
+    return transactions != null && !isGivenBack.get() && transactions.defers(ifHeld, ifLost)
         ? deferredRelease(holding.loss())
-        : giveBackAfterWork(closeIfHeld, closeIfLost);
+        : giveBackAfterWork(ifHeld, ifLost);
   }
 
-  CompletableFuture<Void> giveBackAfterWork(long closeIfHeld, long closeIfLost) {
+  CompletableFuture<Void> giveBackAfterWork(Closing ifHeld, Closing ifLost) {
     WorkEnd work = unfinished.getAndSet(null);
     if (work == null || isGivenBack.get()) {
-      return giveBackNow(closeIfHeld, closeIfLost);
+      return giveBackNow(ifHeld, ifLost);
     }
     Loss loss = holding.loss();
     work.then(
         hasEnded -> {
           if (hasEnded) {
-            giveBackNow(closeIfHeld, closeIfLost);
+            giveBackNow(ifHeld, ifLost);
           } else {
             letExpire();
           }
@@ -449,8 +447,9 @@ public final class HeldLock implements AutoCloseable {
   }
 
   /** Starts the release once, from any thread. */
-  private CompletableFuture<Void> giveBackNow(long closeIfHeld, long closeIfLost) {
+  private CompletableFuture<Void> giveBackNow(Closing ifHeld, Closing ifLost) {
     if (isGivenBack.compareAndSet(false, true)) {
+      givenBackWith = ifHeld;
       Loss before = holding.giveUp();
       if (before != null) {
         released.completeExceptionally(new LockLostException(resource(), before));
@@ -458,9 +457,9 @@ public final class HeldLock implements AutoCloseable {
       // After the client's own deadline the server may still count the lease. A release spares
       // others the wait.
       if (before == null || !before.isServersWord()) {
-        long close = before == null ? closeIfHeld : closeIfLost;
+        Closing closing = before == null ? ifHeld : ifLost;
         Futures.forward(
-            core.submitEvenIfClosed(done -> cell.keeper.release(holding, close, done)), released);
+            core.submitEvenIfClosed(done -> cell.keeper.release(holding, closing, done)), released);
       }
     }
     return released;

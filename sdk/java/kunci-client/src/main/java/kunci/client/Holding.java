@@ -179,9 +179,9 @@ final class Holding {
     return loss() != null && ending.get().isPresent() && !isPassedOn;
   }
 
-  /** The resource stays closed until {@code close} after the grant. */
-  Request.Release release(long close) {
-    return new Request.Release(resource, leaseId, close, session == null ? null : session.proof());
+  Request.Release release(Closing closing) {
+    return new Request.Release(
+        resource, leaseId, closing, session == null ? null : session.proof());
   }
 
   void noteQueue(Renewal renewal) {

@@ -105,9 +105,13 @@ final class Keeper {
     publish(new Renewer.Change(holding.key, facts));
   }
 
-  void release(Holding holding, long close, CompletableFuture<Void> done) {
+  void release(Holding holding, Closing closing, CompletableFuture<Void> done) {
     forget(holding);
-    Releases.release(cell, holding.release(close), done);
+    if (closing.isDone()) {
+      SuccessReport.send(cell, holding.release(closing), holding.dueAt(), done);
+    } else {
+      Releases.release(cell, holding.release(closing), done);
+    }
   }
 
   /**
@@ -306,7 +310,7 @@ final class Keeper {
     if (holding.lockDelay > 0 && !lock.isExpiring) {
       letExpire(holding);
     } else {
-      release(holding, 0, cell.core.track(new CompletableFuture<>()));
+      release(holding, Closing.NONE, cell.core.track(new CompletableFuture<>()));
     }
   }
 

@@ -75,8 +75,8 @@ public sealed class KunciException extends RuntimeException
   }
 
   /**
-   * Returns whether the resource wasn't free although no job is known to be done, so that it is
-   * worth trying later; see {@link LockRequest#failIfBusy}.
+   * Returns whether a job couldn't run although it isn't done, so that it is worth trying later;
+   * see {@link LockRequest#runOnce(LockedTask)}. {@link #code} says why.
    */
   public boolean isBusy() {
     return isBusy;

@@ -25,17 +25,17 @@ public final class LockRequest {
   private final Core core;
   private final List<String> resources;
   private final Choices choices;
-  private final boolean failsIfBusy;
+  private final JobChoices job;
 
   LockRequest(Core core, List<String> resources, Choices choices) {
-    this(core, resources, choices, /* failsIfBusy= */ false);
+    this(core, resources, choices, JobChoices.NONE);
   }
 
-  private LockRequest(Core core, List<String> resources, Choices choices, boolean failsIfBusy) {
+  private LockRequest(Core core, List<String> resources, Choices choices, JobChoices job) {
     this.core = core;
     this.resources = resources;
     this.choices = choices;
-    this.failsIfBusy = failsIfBusy;
+    this.job = job;
   }
 
   /**
@@ -128,12 +128,31 @@ public final class LockRequest {
   }
 
   /**
-   * Lets {@link #runOnce} skip only a job that is done. If the lock isn't free for another reason,
-   * such as a holder that may have died, it throws an error that {@linkplain KunciException#isBusy
-   * is busy}.
+   * Makes this a job that is to succeed once in each period, for {@link #runOnce(LockedTask)}. The
+   * other ways to acquire refuse such a request.
+   *
+   * @param period the time between two scheduled runs, whatever kind of timer starts them: 1 s to
+   *     the policy's {@code closeMsMax} (35 days on a new cluster)
+   */
+  public LockRequest every(Duration period) {
+    Objects.requireNonNull(period, "period");
+    return with(new JobChoices(period, job.attempts(), job.failsIfBusy()));
+  }
+
+  /**
+   * Sets how many runs a job may have in each period of {@link #every}: 1 to 1,000. The default is
+   * 3. Choose 1 for work that must not be repeated even after a crash.
+   */
+  public LockRequest attempts(int count) {
+    return with(new JobChoices(job.every(), count, job.failsIfBusy()));
+  }
+
+  /**
+   * Keeps {@link #runOnce(LockedTask)} from standing by. If the job isn't done and its lock isn't
+   * free, the call at once throws an error that {@linkplain KunciException#isBusy is busy}.
    */
   public LockRequest failIfBusy() {
-    return new LockRequest(core, resources, choices, /* failsIfBusy= */ true);
+    return with(new JobChoices(job.every(), job.attempts(), /* failsIfBusy= */ true));
   }
 
   /**
@@ -216,92 +235,128 @@ public final class LockRequest {
   }
 
   /**
-   * Runs a job as {@link #run} does if the lock is free, and skips it otherwise. Of the processes
-   * that start a job at about the same time, one runs it. If the resource is closed for a known
-   * time, the skip is logged with the end of that time. The job must wait for all work that it
-   * starts.
+   * Runs a job as {@link #run} does, unless it is done in this period of {@link #every}. While
+   * another process runs the job, this call stands by: it skips the job when that run succeeds, and
+   * takes over when it fails or dies. It gives up when the period or {@link #waitUpTo} is over.
    *
-   * @param atLeast after a success, the resource stays closed until this long after the grant, so
-   *     that a late process skips too. After a failure other than a timeout or a cancellation, it
-   *     is free at once. Choose at most half of the job's period, because this time stands still
-   *     while the cluster has no leader. With a fixed rate or delay, choose the whole period, and
-   *     call several times in each
-   * @return whether the job ran
+   * <p>The job succeeds by returning, so it must wait for all work that it starts, and must not
+   * call {@code System.exit}. The client repeats the report of a success until a server answers or
+   * the lease's deadline has passed. An interrupt doesn't end that. In a transaction of Spring, the
+   * job is done only if that commits, and a report that fails is logged.
+   *
+   * @return true if this call ran the job, and false if the job was done
    * @throws E the job's own error
    * @throws LockLostException when the lock was lost before the job ended
-   * @throws KunciException when no server is available, which is never a skip; before the job when
-   *     the lock is shared or has permits, or {@code atLeast} is beyond the policy (35 days on a
-   *     new cluster); and as {@link #failIfBusy} says
-   * @throws InterruptedException when somebody else interrupted the thread
+   * @throws KunciException that {@linkplain KunciException#isBusy is busy} when the wait is over,
+   *     an operator has closed the resource, the attempts are used up, or as {@link #failIfBusy}
+   *     says; {@link ErrorKind#UNRECORDED} when the job has succeeded but may run again; {@link
+   *     ErrorKind#INVALID} without a period, with one beyond the policy, or with a shared lock or
+   *     permits; and when no server is available
+   * @throws InterruptedException when somebody else interrupted the wait or the job
    */
-  public <E extends Exception> boolean runOnce(Duration atLeast, LockedTask<E> job)
-      throws E, InterruptedException {
-    Objects.requireNonNull(job, "job");
-    if (!choices.claim().equals(Claim.EXCLUSIVE)) {
-      throw Errors.invalid(
-          "a job that runs once needs an exclusive lock, or several processes would run it: leave"
-              + " out shared and permits");
-    }
-    Futures.checkInterrupt();
-    Futures.await(startCheck("atLeast", atLeast), none -> {});
-    Optional<HeldLock> taken = acquireOrSkip();
-    if (taken.isEmpty()) {
-      return false;
-    }
-    new Scope(taken.get())
-        .<E>run(
-            lock -> {
-              job.run(lock);
-              lock.closeAndStayClosed(atLeast);
-            });
-    return true;
+  public <E extends Exception> boolean runOnce(LockedTask<E> job) throws E, InterruptedException {
+    return runJob(/* atLeast= */ null, job);
   }
 
   /**
-   * Asks whether the policy allows {@link HeldLock#releaseAndStayClosed} with this time, as {@link
-   * #runOnce} does before each job. It changes nothing, and waits as {@link Client#status} does.
+   * Does the same as {@link #runOnce(LockedTask)} for a job without a period. Its attempts have no
+   * bound, and a standby gives up after twice {@code atLeast} or an hour, whichever is longer.
+   *
+   * @param atLeast after a success, the job stays done until this long after that run began: 1 ms
+   *     to the policy's {@code closeMsMax} (35 days on a new cluster)
+   */
+  public <E extends Exception> boolean runOnce(Duration atLeast, LockedTask<E> job)
+      throws E, InterruptedException {
+    return runJob(Objects.requireNonNull(atLeast, "atLeast"), job);
+  }
+
+  /**
+   * Asks whether the policy allows {@link HeldLock#releaseAndStayClosed} with this time. It changes
+   * nothing, and waits as {@link Client#status} does.
    *
    * @param setting the name of the time in the error's message
    * @throws KunciException {@link ErrorKind#INVALID} with the code {@code out_of_policy} when the
    *     time is too long; or when no server answers
    */
   public void checkAtLeast(String setting, Duration atLeast) {
-    Futures.join(startCheck(setting, atLeast));
+    long time = Nanos.of(setting, atLeast);
+    if (time >= Nanos.MILLI) {
+      String resource = firstResource();
+      Futures.join(
+          core.<Void>submit(result -> AtLeastCheck.ask(core, resource, setting, time, result)));
+    }
   }
 
-  Optional<HeldLock> acquireOrSkip() {
+  private <E extends Exception> boolean runJob(Duration atLeast, LockedTask<E> body)
+      throws E, InterruptedException {
+    Objects.requireNonNull(body, "job");
+    Optional<HeldLock> run =
+        with(choices.withClaim(job.check(atLeast, choices.claim()))).awaitRun();
+    if (run.isPresent()) {
+      new Scope(run.get())
+          .<E>run(
+              lock -> {
+                ExitWarning.watch(lock);
+                body.run(lock);
+                lock.releaseAsDone();
+              });
+    }
+    return run.isPresent();
+  }
+
+  /** Sends the start of a job, and returns nothing if the job is done. */
+  private Optional<HeldLock> awaitRun() throws InterruptedException {
+    Futures.checkInterrupt();
+    String name = firstResource();
+    if (TransactionEnd.isDone(core, name)) {
+      return Optional.empty();
+    }
     try {
-      return Optional.of(Futures.join(start(() -> Wait.TRY)));
+      Supplier<Wait> wait = job.failsIfBusy() ? () -> Wait.TRY : choices::checkWait;
+      return Optional.of(Futures.await(start(wait), HeldLock::discard));
     } catch (KunciException e) {
-      if (!Errors.isTaken(e) || (failsIfBusy && e.isBusy())) {
-        throw e;
+      if (!Errors.isDone(e)) {
+        throw e.kind() == ErrorKind.TIMED_OUT ? Errors.standbyTimedOut(name, e.certainty()) : e;
       }
-      if (e.retry() == Retry.AFTER) {
-        Instant until = Instant.now().plus(e.retryAfter()).truncatedTo(ChronoUnit.SECONDS);
-        // This thread logs, because a program may exit right after a skip.
-        Workers.logger()
-            .log(
-                Level.INFO,
-                "the job is skipped: "
-                    + String.join(", ", resources)
-                    + " stays closed until about "
-                    + until);
-      }
+      logSkip("is done", e);
       return Optional.empty();
     }
   }
 
-  private CompletableFuture<Void> startCheck(String setting, Duration atLeast) {
-    long time = Nanos.of(setting, atLeast);
-    if (time < Nanos.MILLI) {
-      return CompletableFuture.completedFuture(null);
+  /** See {@link kunci.client.internal.AdapterAccess#acquireOrSkip}. */
+  Optional<HeldLock> acquireOrSkip() {
+    try {
+      return Optional.of(Futures.join(start(() -> Wait.TRY)));
+    } catch (KunciException e) {
+      if (!Errors.isTaken(e)) {
+        throw e;
+      }
+      logSkip("stays closed", e);
+      return Optional.empty();
     }
-    String resource = choices.check(resources, core.owner).resource();
-    return core.submit(result -> AtLeastCheck.ask(core, resource, setting, time, result));
+  }
+
+  /** This thread logs, because a program may exit right after a skip. */
+  private void logSkip(String state, KunciException refusal) {
+    if (refusal.retry() == Retry.AFTER) {
+      Instant until = Instant.now().plus(refusal.retryAfter()).truncatedTo(ChronoUnit.SECONDS);
+      Workers.logger()
+          .log(
+              Level.INFO,
+              "the job is skipped: %s %s until about %s".formatted(firstResource(), state, until));
+    }
+  }
+
+  private String firstResource() {
+    return Names.resources(resources).get(0);
   }
 
   private LockRequest with(Choices changed) {
-    return new LockRequest(core, resources, changed, failsIfBusy);
+    return new LockRequest(core, resources, changed, job);
+  }
+
+  private LockRequest with(JobChoices changed) {
+    return new LockRequest(core, resources, choices, changed);
   }
 
   CompletableFuture<HeldLock> start() {
@@ -314,6 +369,9 @@ public final class LockRequest {
 
   private CompletableFuture<HeldLock> start(Supplier<Wait> wait) {
     try {
+      if (!(choices.claim() instanceof Claim.Start)) {
+        job.checkUnscheduled();
+      }
       return TransactionEnd.takeAgain(core, resources, choices.claim(), wait)
           .map(CompletableFuture::completedFuture)
           .orElseGet(() -> askServer(wait));

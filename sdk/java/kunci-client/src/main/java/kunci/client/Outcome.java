@@ -33,6 +33,8 @@ sealed interface Outcome {
             "forbidden",
             "lock_delay",
             "closed",
+            "done",
+            "attempts_used",
             "waiters_ahead",
             "other_mode",
             "request_id_reused",

@@ -120,7 +120,7 @@ final class Releases {
   }
 
   private static boolean refusesClose(Request.Release request, Answer answer) {
-    return request.close() > 0 && Errors.of(answer).kind() == ErrorKind.INVALID;
+    return !request.closing().equals(Closing.NONE) && Errors.of(answer).kind() == ErrorKind.INVALID;
   }
 
   private static void warnAtFailure(

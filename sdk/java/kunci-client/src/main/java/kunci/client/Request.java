@@ -44,7 +44,7 @@ sealed interface Request {
     }
 
     Release releaseOf(Answer.Granted grant) {
-      return new Release(resource(), grant.leaseId(), 0, session);
+      return new Release(resource(), grant.leaseId(), Closing.NONE, session);
     }
 
     @Override
@@ -78,18 +78,17 @@ sealed interface Request {
     }
   }
 
-  /** The resource stays closed until {@code close} after the grant. The session may be null. */
-  record Release(String resource, Secret leaseId, long close, SessionProof session)
+  /** The session may be null. */
+  record Release(String resource, Secret leaseId, Closing closing, SessionProof session)
       implements Request {
     Release withoutClose() {
-      return new Release(resource, leaseId, 0, session);
+      return new Release(resource, leaseId, Closing.NONE, session);
     }
 
     @Override
     public String text() {
       String text = "R " + encode(resource) + " " + leaseId.reveal();
-      String closed = close < Nanos.MILLI ? "" : " close=" + seconds(close);
-      return text + closed + SessionProof.fields(session);
+      return text + closing.field() + SessionProof.fields(session);
     }
   }
 
@@ -97,7 +96,7 @@ sealed interface Request {
   record CloseCheck(String resource, long close) implements Request {
     @Override
     public String text() {
-      return new Release(resource, new Secret("A".repeat(22)), close, null).text();
+      return new Release(resource, new Secret("A".repeat(22)), Closing.until(close), null).text();
     }
   }
 

@@ -5,7 +5,6 @@ import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.util.HashSet;
 import java.util.Set;
-import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Follows the calling thread's transaction, if the program has Spring. It uses reflection, so that
@@ -22,6 +21,9 @@ record SpringTransactions(
   interface Listener {
     /** Comes before a commit that may write. An exception turns that into a rollback. */
     void beforeCommit();
+
+    /** Comes when a rollback to a savepoint undoes what was written before the listener came. */
+    void rolledBack();
 
     void ended(boolean isCommitted);
   }
@@ -47,7 +49,6 @@ record SpringTransactions(
   private static InvocationHandler handlerFor(Listener listener) {
     // A rollback to any other savepoint undoes what was written before the listener came.
     Set<Object> laterSavepoints = new HashSet<>();
-    AtomicBoolean isUndone = new AtomicBoolean();
     return (proxy, method, arguments) ->
         switch (method.getName()) {
           case "beforeCommit" -> {
@@ -62,11 +63,13 @@ record SpringTransactions(
             yield null;
           }
           case "savepointRollback" -> {
-            isUndone.compareAndSet(false, !laterSavepoints.contains(arguments[0]));
+            if (!laterSavepoints.contains(arguments[0])) {
+              listener.rolledBack();
+            }
             yield null;
           }
           case "afterCompletion" -> {
-            listener.ended((int) arguments[0] == COMMITTED && !isUndone.get());
+            listener.ended((int) arguments[0] == COMMITTED);
             yield null;
           }
           case "equals" -> proxy == arguments[0];

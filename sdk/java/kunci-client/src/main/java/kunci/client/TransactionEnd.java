@@ -36,8 +36,7 @@ final class TransactionEnd implements SpringTransactions.Listener {
 
   private record Key(Thread thread, Core core, String resource) {}
 
-  /** How long after the grant the resource stays closed. */
-  private record Release(long closeIfHeld, long closeIfLost) {}
+  private record Release(Closing ifHeld, Closing ifLost) {}
 
   private TransactionEnd(HeldLock lock) {
     this.lock = lock;
@@ -53,6 +52,12 @@ final class TransactionEnd implements SpringTransactions.Listener {
   /** Whether a lock on one of these resources is kept for this thread's transaction. */
   static boolean isKept(Core core, List<String> resources) {
     return !keptOn(core, resources).isEmpty();
+  }
+
+  /** Whether this job has succeeded in this thread's transaction, and is done if that commits. */
+  static boolean isDone(Core core, String job) {
+    return keptOn(core, List.of(job)).stream()
+        .anyMatch(end -> end.lock.resource().equals(job) && end.reportsSuccess());
   }
 
   /**
@@ -79,10 +84,14 @@ final class TransactionEnd implements SpringTransactions.Listener {
   }
 
   /** Takes a release, unless no transaction has to end first. */
-  boolean defers(long closeIfHeld, long closeIfLost) {
+  boolean defers(Closing ifHeld, Closing ifLost) {
     guard.lock();
     try {
       if (release != null) {
+        if (ifHeld.isDone()) {
+          // The job has released its own lock, but that release hasn't been sent.
+          release = new Release(ifHeld, ifLost);
+        }
         return true;
       }
       if (SpringTransactions.FOUND.listen(this)) {
@@ -90,7 +99,7 @@ final class TransactionEnd implements SpringTransactions.Listener {
         thread = Thread.currentThread();
       }
       if (awaited > 0) {
-        release = new Release(closeIfHeld, closeIfLost);
+        release = new Release(ifHeld, ifLost);
         keys()
             .forEach(
                 key ->
@@ -113,13 +122,25 @@ final class TransactionEnd implements SpringTransactions.Listener {
   }
 
   @Override
+  public void rolledBack() {
+    guard.lock();
+    try {
+      if (release != null) {
+        // A job whose writes were rolled back is no more done than one that has lost its lock.
+        release = new Release(release.ifLost, release.ifLost);
+      }
+    } finally {
+      guard.unlock();
+    }
+  }
+
+  @Override
   public void ended(boolean isCommitted) {
     Release due;
     guard.lock();
     try {
-      if (release != null && !isCommitted) {
-        // A job whose writes were rolled back is no more done than one that has lost its lock.
-        release = new Release(release.closeIfLost, release.closeIfLost);
+      if (!isCommitted) {
+        rolledBack();
       }
       if (--awaited > 0 || release == null) {
         return;
@@ -130,10 +151,12 @@ final class TransactionEnd implements SpringTransactions.Listener {
       guard.unlock();
     }
     try {
-      Futures.join(lock.giveBackAfterWork(due.closeIfHeld, due.closeIfLost));
+      Futures.join(lock.giveBackAfterWork(due.ifHeld, due.ifLost));
     } catch (KunciException e) {
       // No caller is left to hear these, and the keeper has logged any other.
-      if (e.kind() == ErrorKind.INVALID || (e.kind() == ErrorKind.LOST && isCommitted)) {
+      if (e.kind() == ErrorKind.INVALID
+          || e.kind() == ErrorKind.UNRECORDED
+          || (e.kind() == ErrorKind.LOST && isCommitted)) {
         lock.core.workers.warn(
             "after the transaction on " + lock.resource() + ": " + e.getMessage());
       }
@@ -158,14 +181,32 @@ final class TransactionEnd implements SpringTransactions.Listener {
       boolean fits =
           release != null
               && Set.copyOf(resources).equals(Set.copyOf(lock.resources()))
-              && (claim.equals(wanted) || claim.equals(Claim.EXCLUSIVE))
-              && lock.core.clock.now() - grantedAt >= release.closeIfHeld
+              && covers(wanted)
+              && !release.ifHeld.isDone()
+              && lock.core.clock.now() - grantedAt >= release.ifHeld.afterGrant()
               && !lock.mayHaveWork();
       if (fits) {
         lock.check();
         stopKeeping();
       }
       return fits;
+    } finally {
+      guard.unlock();
+    }
+  }
+
+  /** A job with a period runs again only under a new grant, because the server counts attempts. */
+  private boolean covers(Claim wanted) {
+    if (wanted instanceof Claim.Start) {
+      return wanted instanceof Claim.AtLeast && claim.equals(wanted);
+    }
+    return claim.equals(wanted) || claim.isExclusive();
+  }
+
+  private boolean reportsSuccess() {
+    guard.lock();
+    try {
+      return release != null && release.ifHeld.isDone();
     } finally {
       guard.unlock();
     }

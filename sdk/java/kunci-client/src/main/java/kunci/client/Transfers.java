@@ -16,7 +16,7 @@ final class Transfers {
   static void transfer(
       Cell cell, Holding holding, Request.Transfer request, CompletableFuture<Transferred> result) {
     cell.keeper.forget(holding);
-    var release = holding.release(0);
+    var release = holding.release(Closing.NONE);
     Duration ttl = Duration.ofNanos(request.ttl().orElse(holding.timing.ttl()));
     var decision = new CompletableFuture<Answer>();
     decision.whenComplete(

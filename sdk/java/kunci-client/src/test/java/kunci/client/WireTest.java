@@ -82,7 +82,10 @@ class WireTest {
           case "renew" -> new Request.Renew(resource, leaseId, ttl);
           case "release" ->
               new Request.Release(
-                  resource, leaseId, time(values.getOrDefault("close_ms", "0")), null);
+                  resource,
+                  leaseId,
+                  Closing.until(time(values.getOrDefault("close_ms", "0"))),
+                  null);
           case "transfer" ->
               new Request.Transfer(
                   resource,

@@ -33,6 +33,8 @@ public abstract class AdapterAccess {
    */
   public abstract void noteFailure(HeldLock lock, Exception thrown);
 
-  /** Takes the lock of a job, or logs the skip as {@link LockRequest#runOnce} does. */
+  /**
+   * Takes the lock of a task if it is free. If it is closed for a known time, this logs the skip.
+   */
   public abstract Optional<HeldLock> acquireOrSkip(LockRequest request);
 }

@@ -2,24 +2,33 @@ package kunci.client.junit;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assertions.fail;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
+import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.logging.Logger;
 import kunci.client.ErrorKind;
+import kunci.client.HeldLock;
 import kunci.client.KunciException;
+import kunci.client.LockRequest;
+import kunci.client.LockedTask;
+import kunci.client.NextHolder;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
 /** What only this library does with a job. The conformance scenarios have the rest. */
 class RunOnceTest extends WithServer {
+  private static final LockedTask<RuntimeException> MUST_NOT_RUN = lock -> fail("it ran");
+
   @Test
-  void aSkipSaysUntilWhenTheResourceIsClosed() throws Exception {
+  void aSkipSaysUntilWhenTheJobIsDone() throws Exception {
     kunci.freeze();
     request.runOnce(HOUR, lock -> {});
     Queue<String> logged = new ConcurrentLinkedQueue<>();
@@ -31,34 +40,100 @@ class RunOnceTest extends WithServer {
     } finally {
       logger.setFilter(null);
     }
-    String lead = "the job is skipped: r stays closed until about ";
+    String lead = "the job is skipped: r is done until about ";
     String skip = logged.stream().filter(line -> line.startsWith(lead)).findAny().orElseThrow();
     Instant skippedAt = Instant.parse(skip.substring(lead.length())).minus(HOUR);
     assertFalse(skippedAt.isBefore(before) || skippedAt.isAfter(Instant.now()), skip);
   }
 
   @Test
-  void aTimeBeyondThePolicyIsNamedInMilliseconds() {
-    assertInvalid(() -> request.runOnce(Duration.ofDays(99_999), lock -> fail("it ran")));
-    var error =
-        assertThrows(
-            KunciException.class,
-            () -> request.runOnce(Duration.ofDays(36), lock -> fail("it ran")));
-    assertTrue(error.getMessage().startsWith("atLeast is 3110400000 ms"), error.getMessage());
+  void optionsThatDoNotMakeOneScheduleAreRefusedWithWhatToWrite() {
+    LockRequest job = request.every(HOUR);
+    assertInvalid("write every(period).runOnce(job)", () -> request.runOnce(MUST_NOT_RUN));
+    assertInvalid("without atLeast", () -> job.runOnce(HOUR, MUST_NOT_RUN));
+    assertInvalid("every(period).attempts", () -> request.attempts(2).runOnce(HOUR, MUST_NOT_RUN));
+    assertInvalid("expected 1 to 1000", () -> job.attempts(1_001).runOnce(MUST_NOT_RUN));
+    assertInvalid("atLeast is 0 ms", () -> request.runOnce(Duration.ofNanos(5), MUST_NOT_RUN));
+    assertInvalid("negative", () -> request.every(HOUR.negated()).runOnce(MUST_NOT_RUN));
+    assertEquals(List.of(), kunci.journal());
   }
 
   @Test
-  void aTimeThatOnlyTheReleaseRefusesIsReported() throws Exception {
-    kunci.answers(Operation.RELEASE).refuse("out_of_policy");
-    assertInvalid(() -> request.runOnce(HOUR, lock -> {}));
-    assertTrue(runs());
+  void aPlainLockRefusesTheOptionsOfAJob() {
+    assertInvalid("call runOnce", () -> request.every(HOUR).run(MUST_NOT_RUN));
+    assertInvalid("call runOnce", () -> request.attempts(1).tryAcquire());
   }
 
-  private static void assertInvalid(Executable call) {
-    assertEquals(ErrorKind.INVALID, assertThrows(KunciException.class, call).kind());
+  @Test
+  void aTimeBeyondThePolicyIsRefusedBeforeTheJob() {
+    assertInvalid("closeMsMax", () -> request.runOnce(Duration.ofDays(36), MUST_NOT_RUN));
+    assertInvalid("closeMsMax", () -> request.every(Duration.ofDays(99_999)).runOnce(MUST_NOT_RUN));
+  }
+
+  @Test
+  void aJobOnSeveralResourcesHasTheNameOfTheFirst() throws Exception {
+    assertTrue(client.locks(List.of("s", "r")).every(HOUR).runOnce(lock -> {}));
+    assertFalse(request.every(HOUR).runOnce(MUST_NOT_RUN));
+  }
+
+  @Test
+  void aStandbyWhoseOwnWaitIsOverIsBusy() {
+    kunci.hold("r");
+    LockRequest job = request.every(HOUR).waitUpTo(Duration.ofMillis(50));
+    var error = assertThrows(KunciException.class, () -> job.runOnce(MUST_NOT_RUN));
+    assertTrue(error.isBusy());
+    assertEquals(Optional.of("timed_out"), error.code());
+  }
+
+  @Test
+  void anInterruptEndsAStandby() throws Exception {
+    kunci.hold("r");
+    var standby = Background.start(this::runs);
+    awaitWaiters(1);
+    standby.thread().interrupt();
+    assertInstanceOf(InterruptedException.class, errorOf(standby.result()));
+    awaitWaiters(0);
+  }
+
+  @Test
+  void aJobThatReleasesItsOwnLockIsNotRecorded() throws Exception {
+    var error = assertThrows(KunciException.class, () -> request.runOnce(HOUR, HeldLock::close));
+    assertEquals(ErrorKind.UNRECORDED, error.kind());
+    assertTrue(request.runOnce(HOUR, lock -> lock.releaseAndStayClosed(HOUR)));
+    assertFalse(runs());
+  }
+
+  @Test
+  void aJobThatTransfersItsLockLeavesTheRunToTheNextHolder() throws Exception {
+    assertTrue(request.runOnce(HOUR, lock -> lock.transfer(NextHolder.of("next"))));
+    assertEquals("next", client.status("r").holder().orElseThrow().owner());
+  }
+
+  @Test
+  void aSuccessIsReportedAgainAfterARefusalThatPasses() throws Exception {
+    kunci.answers(Operation.RELEASE).times(2).refuse("rate_limited");
+    assertTrue(runs());
+    assertFalse(runs());
+  }
+
+  @Test
+  void theReportOfASuccessEndsAtTheDeadlineOfTheLease() throws Exception {
+    kunci.answers(Operation.RELEASE).times(10_000).refuse("overloaded");
+    var run = Background.start(this::runs);
+    eventually(() -> sent(Operation.RELEASE).size() > 1);
+    kunci.advance(HOUR);
+    var error = assertInstanceOf(KunciException.class, errorOf(run.result()));
+    assertEquals(ErrorKind.UNRECORDED, error.kind());
+    assertTrue(error.getMessage().contains("may run again"), error.getMessage());
+  }
+
+  private static void assertInvalid(String advice, Executable call) {
+    var error = assertThrows(KunciException.class, call);
+    assertEquals(ErrorKind.INVALID, error.kind());
+    assertTrue(error.getMessage().contains(advice), error.getMessage());
   }
 
   private boolean runs() throws InterruptedException {
-    return request.runOnce(Duration.ZERO, lock -> {});
+    return request.runOnce(HOUR, lock -> {});
   }
 }
