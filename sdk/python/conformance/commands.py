@@ -23,6 +23,7 @@ from kunci_client import (
     Refused,
     Status,
     Transferred,
+    Unrecorded,
 )
 
 Lock = TypeVar("Lock", HeldLock, AsyncHeldLock)
@@ -51,7 +52,7 @@ class Command:
         self._raw = dict(field.split("=", 1) for field in fields)
         self.key = unquote(self._raw.get("key", ""))
         self.fails = self._raw.get("fails") == "true"
-        self.is_job = "once" in self._raw
+        self.is_job = "once" in self._raw or "every" in self._raw
         self.checks = self._raw.get("checks") == "true"
 
     def text(self, name: str) -> str:
@@ -95,8 +96,14 @@ class Command:
         return options
 
     def job_options(self) -> dict[str, Any]:
-        once = {"at_least": self.seconds("once"), "fail_if_busy": "fail_if_busy" in self._raw}
-        return self.options() | once
+        options = self.options() | {"fail_if_busy": "fail_if_busy" in self._raw}
+        if "once" in self._raw:
+            options["at_least"] = self.seconds("once")
+        if "every" in self._raw:
+            options["every"] = self.seconds("every")
+        if "attempts" in self._raw:
+            options["attempts"] = self.number("attempts")
+        return options
 
     def after(self) -> int | str | None:
         return self.number("after") if "after" in self._raw else self.text_if("cursor")
@@ -248,6 +255,8 @@ def describe(error: KunciError) -> str:
 def describe_failed_work(error: OwnError | KunciError, *, was_entered: bool) -> str:
     if isinstance(error, OwnError):
         return "own_error"
+    if isinstance(error, Unrecorded):
+        return "unrecorded"
     if not was_entered:
         return f"not_entered kind={describe(error)}"
     return "stopped" if error.kind == "lost" else describe(error)

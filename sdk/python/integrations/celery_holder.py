@@ -20,6 +20,8 @@ MESSAGES = Path("data_in")
 
 command = Command(os.environ["HOLD"])
 holder = Holder(command)
+# As in the example, the task stands by as a retry.
+holder.options |= {"wait": None, "fail_if_busy": True}
 client = Client(command.endpoints(), **holder.client_options)
 
 

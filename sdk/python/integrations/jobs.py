@@ -5,7 +5,7 @@ from datetime import timedelta
 from kunci_client import run_once
 
 
-@run_once("weekly", at_least=timedelta(days=3), fail_if_busy=True)
+@run_once("weekly", every=timedelta(days=7), fail_if_busy=True)
 def weekly() -> str:
     return "ran"
 

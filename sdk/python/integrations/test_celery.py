@@ -12,7 +12,7 @@ import pytest
 from celery import Celery
 from celery.exceptions import SoftTimeLimitExceeded, TimeLimitExceeded
 
-from kunci_client import run_once
+from kunci_client import AttemptsUsed, Busy, run_once
 from kunci_client.testing import TestServer
 from servers import redis, running
 from support import LONG, SDK, until
@@ -34,12 +34,18 @@ def work():
         open("cleaning", "w").close()
         while os.path.exists("clean-slowly"):
             time.sleep(0.05)
+    if report.request.args == ["fail"]:
+        raise KeyError
     if report.request.args == ["retry"] and not report.request.retries:
         raise report.retry(countdown=0)
     return current_lock()
 
+@app.task(name="other")
+def other():
+    return "served"
+
 celery_tasks.current_lock = work
-run_once("before-the-fork")(print)()
+run_once("before-the-fork", every=1)(print)()
 """
 STAY = Path("stay")
 
@@ -83,6 +89,36 @@ def test_one_of_three_workers_runs_the_task(kunci: TestServer, app: Celery) -> N
     assert len(runs()) == 1
 
 
+def test_copies_that_stand_by_leave_the_pool_free_and_take_a_failed_run_over(
+    kunci: TestServer, app: Celery
+) -> None:
+    with worker():
+        failing = app.send_task("report", ["fail"])
+        until(runs)
+        copies = [app.send_task("report") for _ in range(3)]
+        until(lambda: tries(kunci) >= 4)
+        assert app.send_task("other").get(timeout=LONG) == "served"
+        STAY.unlink()
+        assert isinstance(failing.get(timeout=LONG, propagate=False), KeyError)
+        results = [each.get(timeout=2 * LONG) for each in copies]
+    assert (results.count(None), len(runs())) == (2, 2)
+
+
+def test_a_copy_gives_up_when_its_retries_or_the_attempts_are_used(app: Celery) -> None:
+    with worker():
+        first = app.send_task("report", ["fail"])
+        until(runs)
+        with pytest.raises(Busy, match="held"):
+            app.send_task("report", retries=720).get(timeout=LONG)
+        STAY.unlink()
+        first.get(timeout=LONG, propagate=False)
+        for _ in range(2):
+            app.send_task("report", ["fail"]).get(timeout=LONG, propagate=False)
+        with pytest.raises(AttemptsUsed):
+            app.send_task("report").get(timeout=LONG)
+    assert len(runs()) == 3
+
+
 def test_the_task_of_a_killed_child_is_retried_until_it_runs(
     kunci: TestServer, app: Celery
 ) -> None:
@@ -98,14 +134,15 @@ def test_the_task_of_a_killed_child_is_retried_until_it_runs(
     assert len(runs()) == 2
 
 
-def test_time_limits_and_a_retry_of_its_own_leave_the_job_undone(
-    kunci: TestServer, app: Celery
+@pytest.mark.parametrize(
+    ("limit", "error"),
+    [("soft_time_limit", SoftTimeLimitExceeded), ("time_limit", TimeLimitExceeded)],
+)
+def test_a_time_limit_and_a_retry_of_its_own_leave_the_job_undone(
+    kunci: TestServer, app: Celery, limit: str, error: type[Exception]
 ) -> None:
-    with worker():
-        with pytest.raises(SoftTimeLimitExceeded):
-            app.send_task("report", soft_time_limit=2).get(timeout=LONG)
-        with pytest.raises(TimeLimitExceeded):
-            app.send_task("report", time_limit=2).get(timeout=LONG)
+    with worker(), pytest.raises(error):
+        app.send_task("report", **{limit: 2}).get(timeout=LONG)
     # The child may have been killed before its release.
     kunci.advance(31)
     STAY.unlink()
@@ -142,7 +179,7 @@ def test_a_decorator_above_the_task_is_refused(kunci: TestServer, lazy: bool) ->
         pass
 
     with Celery() as app:
-        for decorate in (run_once("r"), kunci.client().lock("r")):
+        for decorate in (run_once("r", every=60), kunci.client().lock("r")):
             with pytest.raises(TypeError, match=r"below @app\.task"):
                 decorate(app.task(lazy=lazy, shared=False)(job))
 

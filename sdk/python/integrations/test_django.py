@@ -14,16 +14,16 @@ from unittest import mock
 import pytest
 from asgiref.sync import async_to_sync, sync_to_async
 from django import test
-from django.db import IntegrityError, connections, transaction
+from django.db import DatabaseError, IntegrityError, connections, transaction
 from django.db.transaction import atomic
 from django.http import HttpResponse
 
 from django_project import DATABASES, serve, set_up
-from kunci_client import Client, Invalid, LockLost, current_lock, run_once
+from kunci_client import Busy, Client, Invalid, LockLost, current_lock, run_once
 from kunci_client.testing import TestServer
 from readme import code_of, section
 from servers import mysql, postgres, run_mysql
-from support import HOUR, LONG, holder, on_thread, until_waiters
+from support import HOUR, LONG, holder, on_thread, until, until_waiters
 
 set_up()
 
@@ -123,7 +123,7 @@ def by_hand(client: Client, work: Callable[[], None]) -> None:
 
 
 def as_a_job(client: Client, work: Callable[[], None]) -> None:
-    run_once("r", ttl=HOUR, client=client)(work)()
+    run_once("r", at_least=HOUR, ttl=HOUR, client=client)(work)()
 
 
 @each_database
@@ -213,7 +213,7 @@ def test_a_request_that_would_wait_for_its_own_transaction_is_refused(client: Cl
 
 
 def test_a_job_is_done_only_if_its_transaction_commits(client: Client) -> None:
-    job = run_once("r", at_least=HOUR, client=client)(lambda: current_lock().token)
+    job = run_once("r", every=HOUR, client=client)(lambda: current_lock().token)
     with suppress(KeyError), atomic():
         assert job()
         raise KeyError
@@ -225,7 +225,7 @@ def test_a_job_is_done_only_if_its_transaction_commits(client: Client) -> None:
 
 @each_database
 def test_a_job_is_undone_with_its_own_savepoint_only(client: Client, alias: str) -> None:
-    job = run_once("r", at_least=HOUR, client=client)(lambda: pay(alias))
+    job = run_once("r", every=HOUR, client=client)(lambda: pay(alias))
     with atomic(alias), suppress(KeyError), atomic(alias):
         job()
         raise KeyError
@@ -235,6 +235,68 @@ def test_a_job_is_undone_with_its_own_savepoint_only(client: Client, alias: str)
             raise KeyError
     job()
     assert committed(alias) == 1
+
+
+@pytest.mark.parametrize("commits", [True, False])
+def test_a_standby_waits_for_the_transaction_and_takes_a_rollback_over(
+    kunci: TestServer, client: Client, commits: bool
+) -> None:
+    once = run_once("r", every=HOUR, client=client)
+    with atomic():
+        once(pay)()
+        standby = on_thread(once(lambda: "ran"))
+        until_waiters(kunci, 1)
+        transaction.set_rollback(not commits)
+    assert standby.result(LONG) == (None if commits else "ran")
+
+
+def test_a_job_is_not_done_if_postgresql_turns_its_commit_into_a_rollback(client: Client) -> None:
+    job = run_once("r", every=HOUR, client=client)(pay)
+    with atomic():
+        job()
+        with suppress(DatabaseError):
+            execute("SELECT 1 / 0")
+    assert committed() == 0
+    job()
+    assert committed() == 1
+
+
+def test_a_job_does_not_stand_by_for_a_lock_or_a_failed_run_of_its_transaction(
+    client: Client,
+) -> None:
+    once = run_once("r", every=HOUR, client=client)
+    for first in (client.lock("r")(pay), once(lambda: 1 / 0)):
+        with atomic():
+            with suppress(ZeroDivisionError):
+                first()
+            with pytest.raises(Busy, match="until this Django transaction ends"):
+                once(pytest.fail)()
+    assert once(lambda: "ran")() == "ran"
+
+
+@pytest.mark.parametrize("then", ["lock", "failure", "success"])
+def test_only_a_new_success_makes_up_for_one_that_a_savepoint_has_undone(
+    client: Client, then: str
+) -> None:
+    once = run_once("r", at_least=HOUR, client=client)
+    calls = {"lock": client.lock("r")(pay), "failure": once(lambda: 1 / 0), "success": once(pay)}
+    with atomic():
+        with suppress(KeyError), atomic():
+            once(pay)()
+            raise KeyError
+        with suppress(ZeroDivisionError):
+            calls[then]()
+    assert once(lambda: "ran")() == (None if then == "success" else "ran")
+
+
+def test_a_success_that_is_not_recorded_after_the_commit_is_a_warning(
+    kunci: TestServer, client: Client, caplog: pytest.LogCaptureFixture
+) -> None:
+    kunci.refuse_answers("release", "forbidden")
+    with atomic():
+        run_once("r", every=HOUR, client=client)(pay)()
+    until(lambda: "may run again" in caplog.text)
+    assert committed() == 1
 
 
 def test_a_test_case_releases_at_the_end_of_each_block(kunci: TestServer, client: Client) -> None:

@@ -4,6 +4,7 @@ import asyncio
 import runpy
 import shutil
 import sys
+from collections.abc import Callable
 from contextlib import ExitStack
 from datetime import UTC, timedelta
 from pathlib import Path
@@ -19,10 +20,10 @@ from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
 
 import jobs
-from kunci_client import Busy, run_once
+from kunci_client import Busy, LockLost, current_lock, run_once
 from kunci_client.testing import TestServer
 from servers import running
-from support import HOUR, LONG, SDK, forever, on_loop, python, until
+from support import HOUR, LONG, SDK, forever, on_loop, python, until, until_waiters
 
 EXAMPLES = SDK / "examples" / "integrations"
 
@@ -38,17 +39,42 @@ def owners_who_asked(kunci: TestServer) -> set[str]:
     return {word for word in words if word.startswith("owner=")}
 
 
-def test_one_of_three_django_commands_runs(kunci: TestServer, tmp_path: Path) -> None:
-    commands = tmp_path / "shop" / "management" / "commands"
+def run_django_commands(
+    kunci: TestServer, meanwhile: Callable[[], object]
+) -> tuple[list[int], str]:
+    """Returns the exit codes and the output of three copies of the example."""
+    commands = Path("shop/management/commands")
     commands.mkdir(parents=True)
     shutil.copy(EXAMPLES / "django_command.py", commands / "report.py")
-    (tmp_path / "settings.py").write_text('INSTALLED_APPS = ["shop"]')
+    Path("settings.py").write_text('INSTALLED_APPS = ["shop"]')
     with ExitStack() as stack:
         command = ("-m", "django", "report", "--settings", "settings")
         started = [stack.enter_context(python(kunci, *command)) for _ in range(3)]
+        meanwhile()
         output = "".join("".join(each.communicate(timeout=LONG)) for each in started)
-    assert [each.returncode for each in started] == [0, 0, 0], output
-    assert (output.count("reported under"), len(owners_who_asked(kunci))) == (1, 3)
+    return [each.returncode for each in started], output
+
+
+def test_one_of_three_django_commands_takes_a_dead_run_over(kunci: TestServer) -> None:
+    def die() -> None:
+        until_waiters(kunci, 3, "nightly-report")
+        kunci.lose(current_lock())
+
+    once = run_once("nightly-report", every=timedelta(days=1), ttl=HOUR, client=kunci.client())
+    results = []
+    with pytest.raises(LockLost):
+        once(lambda: results.append(run_django_commands(kunci, die)))()
+    ((codes, output),) = results
+    assert (codes, output.count("reported under")) == ([0, 0, 0], 1), output
+
+
+def test_django_commands_fail_if_their_job_cannot_run(kunci: TestServer) -> None:
+    once = run_once("nightly-report", every=timedelta(days=1), client=kunci.client())
+    for _ in range(3):
+        with pytest.raises(ZeroDivisionError):
+            once(lambda: 1 / 0)()
+    codes, output = run_django_commands(kunci, lambda: None)
+    assert (codes, output.count("AttemptsUsed: ")) == ([1, 1, 1], 3), output
 
 
 def test_one_of_three_schedulers_runs_the_job(kunci: TestServer, tmp_path: Path) -> None:
@@ -63,7 +89,7 @@ def test_one_of_three_schedulers_runs_the_job(kunci: TestServer, tmp_path: Path)
     assert log.read_text().count("reported under") == 1
 
 
-def test_a_process_pool_skips_weekly_and_monthly_jobs_for_their_at_least(kunci: TestServer) -> None:
+def test_a_process_pool_skips_jobs_while_they_are_done(kunci: TestServer) -> None:
     events: SimpleQueue[Any] = SimpleQueue()
     scheduler = BackgroundScheduler(timezone=UTC, executors={"default": ProcessPoolExecutor(1)})
     scheduler.add_listener(events.put, EVENT_JOB_EXECUTED | EVENT_JOB_ERROR)
@@ -86,14 +112,14 @@ def test_a_process_pool_skips_weekly_and_monthly_jobs_for_their_at_least(kunci: 
             kunci.advance(timedelta(days=1))
     finally:
         scheduler.shutdown()
-    assert list(days.values()) == [list(range(0, 29, 3)), [0, 14, 28]]
+    assert list(days.values()) == [list(range(0, 29, 7)), [0, 14, 28]]
 
 
 @on_loop
 async def test_a_job_that_a_shutdown_cancels_is_not_done(kunci: TestServer) -> None:
     client, started = kunci.async_client(), asyncio.Event()
 
-    @run_once("r", at_least=HOUR, ttl=HOUR, client=client)
+    @run_once("r", every=HOUR, ttl=HOUR, client=client)
     async def job() -> None:
         started.set()
         await forever()

@@ -16,6 +16,7 @@ import pytest
 from kunci_client import (
     AsyncClient,
     AsyncHeldLock,
+    Busy,
     Client,
     HeldLock,
     LockLost,
@@ -44,7 +45,7 @@ WAYS = ["decorator", "once", "election"]
 def call_locked(way: str, client: Client | AsyncClient, body: Any) -> Any:
     if way == "election":
         return client.election("r", ttl=HOUR).run(body)
-    once: Any = run_once("r", client=client, ttl=HOUR)
+    once: Any = run_once("r", every=HOUR, client=client, ttl=HOUR)
     return (once if way == "once" else client.lock("r", ttl=HOUR))(body)()
 
 
@@ -263,7 +264,7 @@ def test_a_job_that_has_returned_is_done_whatever_it_returns(
 def test_a_returned_generator_causes_one_warning(kunci: TestServer) -> None:
     program = (
         "import pathlib, kunci_client\n"
-        "job = kunci_client.run_once('r')(lambda result: result)\n"
+        "job = kunci_client.Client().lock('r')(lambda result: result)\n"
         "for _ in range(3):\n"
         "    job(pathlib.Path().glob('*'))\n"
     )
@@ -284,10 +285,10 @@ def finish_unnoticed(start: Callable[[Future[int]], Future[int]], go_on: threadi
 @pytest.mark.parametrize("then", ["call", "status", "close"])
 def test_whoever_sees_the_result_of_a_future_sees_its_release(kunci: TestServer, then: str) -> None:
     client, other, go_on = kunci.client(), kunci.client(), threading.Event()
-    once: Any = run_once("r", at_least=0 if then == "call" else HOUR, ttl=HOUR, client=client)
+    once: Any = run_once("r", every=HOUR, fail_if_busy=True, ttl=HOUR, client=client)
     finish_unnoticed(once(lambda future: future), go_on)
     if then == "call":
-        assert once(lambda: "ran")() == "ran"
+        assert once(pytest.fail)() is None
     elif then == "status":
         status = other.status("r")
         assert (status.holder, status.lock_delay > 0) == (None, True)
@@ -307,7 +308,7 @@ def test_a_program_that_exits_after_the_result_of_a_future_releases(
         "import concurrent.futures as futures, multiprocessing, threading, time, kunci_client\n"
         "def main():\n"
         "    future = futures.Future(); future.add_done_callback(lambda _: time.sleep(3600))\n"
-        "    kunci_client.run_once('r', ttl=3600)(lambda: future)()\n"
+        "    kunci_client.run_once('r', every=3600, ttl=3600)(lambda: future)()\n"
         "    threading.Thread(target=future.set_result, args=[1], daemon=True).start()\n"
         f"    future.result()\n{start}"
     )
@@ -317,15 +318,42 @@ def test_a_program_that_exits_after_the_result_of_a_future_releases(
 
 
 @on_loop
-async def test_each_call_after_an_awaited_task_runs(kunci: TestServer) -> None:
-    @run_once("r", ttl=HOUR, client=kunci.async_client())
-    async def job() -> asyncio.Task[None]:
+async def test_each_call_after_an_awaited_task_finds_its_job_done(kunci: TestServer) -> None:
+    async def start() -> asyncio.Task[None]:
         return asyncio.create_task(asyncio.sleep(0))
 
-    for _ in range(20):
+    client = kunci.async_client()
+    for number in range(20):
+        job = run_once(f"r{number}", every=HOUR, fail_if_busy=True, client=client)(start)
         task = await job()
         assert task
         await task
+        assert await job() is None
+
+
+@on_loop
+async def test_a_job_does_not_stand_by_on_the_loop_that_its_task_needs(kunci: TestServer) -> None:
+    go_on = asyncio.Event()
+    job = run_once("r", every=HOUR, client=kunci.client())(
+        lambda: asyncio.create_task(go_on.wait())
+    )
+    task = job()
+    with pytest.raises(Busy):
+        job()
+    go_on.set()
+    assert task
+    await task
+    assert job() is None
+
+
+def test_a_job_whose_lock_is_released_early_is_not_done(kunci: TestServer) -> None:
+    client = kunci.client()
+    once = run_once("r", every=HOUR, client=client)
+    with ThreadPoolExecutor() as pool:
+        future = once(lambda: pool.submit(client.lock("r", wait=LONG)(lambda: 1 / 0)))()
+        assert future
+        assert isinstance(future.exception(), ZeroDivisionError)
+    assert once(lambda: "ran")() == "ran"
 
 
 @pytest.mark.parametrize("asks_first", [False, True])

@@ -1,19 +1,22 @@
-"""An async job of APScheduler 3 that one replica runs: at the start, and then every night.
+"""An async job of APScheduler 3 that succeeds once an hour, on one of the replicas.
 
-Set `KUNCI_ENDPOINTS`, and run `python apscheduler_job.py` on each machine. APScheduler has no
-retries, so a run that fails, or whose process dies, is made up only at the next start or night.
+Set `KUNCI_ENDPOINTS`, and run `python apscheduler_job.py` on each machine. The replicas' timers may
+begin at any moment. A replica that finds the job running stands by, and takes over if it fails.
 """
 
 import asyncio
 import logging
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 from apscheduler.schedulers.asyncio import AsyncIOScheduler
+from apscheduler.triggers.interval import IntervalTrigger
 
 from kunci_client import current_lock, run_once
 
+PERIOD = timedelta(hours=1)
 
-@run_once("nightly-report", at_least=600)
+
+@run_once("hourly-report", every=PERIOD)
 async def report() -> None:
     """Writes the report. The loss of the lock cancels it, and so does the scheduler's shutdown."""
     logging.info("reported under token %d", current_lock().token)
@@ -21,11 +24,10 @@ async def report() -> None:
 
 async def main() -> None:
     """Runs the scheduler until the process is stopped."""
-    # In a zone with daylight saving, a time of day can come twice or not at all.
-    scheduler = AsyncIOScheduler(timezone=UTC)
-    # A start that is later than `at_least` would repeat the job.
-    now, late_max = datetime.now(UTC), 300
-    scheduler.add_job(report, "cron", hour=3, next_run_time=now, misfire_grace_time=late_max)
+    scheduler = AsyncIOScheduler()
+    timer = IntervalTrigger(seconds=PERIOD.total_seconds())
+    # By default, APScheduler drops a start that is more than a second late.
+    scheduler.add_job(report, timer, next_run_time=datetime.now(UTC), misfire_grace_time=None)
     scheduler.start()
     await asyncio.Event().wait()
 

@@ -1,7 +1,8 @@
-"""A Celery task that runs once, however often it is sent or delivered.
+"""A Celery task that succeeds once a day, however often it is sent or delivered.
 
 Set `CELERY_BROKER_URL` and `KUNCI_ENDPOINTS`, and run `celery --app celery_tasks worker --beat` on
-each machine.
+each machine. One copy of the task runs the job. The others are retried until it is done, and one of
+them takes over if that run fails or dies.
 """
 
 from datetime import timedelta
@@ -10,6 +11,7 @@ from celery import Celery
 from celery.schedules import crontab
 
 from kunci_client import (
+    AttemptsUsed,
     Busy,
     LeaseEnded,
     LockInDoubt,
@@ -20,8 +22,6 @@ from kunci_client import (
 )
 
 app = Celery()
-# In a zone with daylight saving, a time of day can come twice or not at all.
-app.conf.timezone = "UTC"
 app.conf.beat_schedule = {"nightly": {"task": "report", "schedule": crontab(hour=3, minute=0)}}
 
 
@@ -31,14 +31,14 @@ app.conf.beat_schedule = {"nightly": {"task": "report", "schedule": crontab(hour
     acks_late=True,
     reject_on_worker_lost=True,
     autoretry_for=(Busy, LeaseEnded, LockInDoubt, Unavailable, Unreachable),
-    # Celery's three retries would be over before that.
-    max_retries=None,
+    dont_autoretry_for=(AttemptsUsed,),
+    # The retries end within 12 hours, so that none piles up or takes the next night's run.
+    max_retries=720,
     retry_backoff=True,
     retry_backoff_max=60,
 )
-# A copy that comes after `at_least` repeats the job, and Redis delivers again after an hour.
-# Half of the period leaves room for an outage of the cluster, during which this time stands still.
-@run_once("nightly-report", at_least=timedelta(hours=12), fail_if_busy=True)
+# With `fail_if_busy`, a copy stands by as a retry, and leaves the pool to other tasks.
+@run_once("nightly-report", every=timedelta(days=1), fail_if_busy=True)
 def report(topic: str = "sales") -> str:
     """Writes the report. If it is done already, the task succeeds with the result `None`."""
     return f"reported {topic} under token {current_lock().token}"

@@ -11,8 +11,9 @@ A client survives `os.fork`. The parent keeps its locks. In the child they are `
 reason `forked`, and the client reconnects. Python 3.12 and later warn when a process with threads
 forks; the client starts its thread at first use.
 
-At exit, a program waits up to 5 s for pending releases and cancellations. Locks that it still holds
-expire. Closing a client doesn't release them either.
+At exit, a program waits up to 5 s for pending releases and cancellations, and for the release of a
+successful job until its lease ends. Locks that it still holds expire. Closing a client doesn't
+release them either.
 
 `Client` works with gevent and eventlet, patched before or after the import. A greenlet that waits
 for a lock lets others run, and one that never yields doesn't lose its lock.
@@ -22,6 +23,7 @@ from ._async.client import AsyncClient
 from ._async.election import AsyncElection
 from ._async.held import AsyncFlag, AsyncHeldLock
 from ._errors import (
+    AttemptsUsed,
     Busy,
     Cancelled,
     Certainty,
@@ -37,6 +39,7 @@ from ._errors import (
     TimedOut,
     Unavailable,
     Unreachable,
+    Unrecorded,
 )
 from ._event import Event
 from ._fence import fence, fence_async
@@ -59,6 +62,7 @@ __all__ = [
     "AsyncFlag",
     "AsyncHeldLock",
     "AsyncWatch",
+    "AttemptsUsed",
     "Busy",
     "Cancelled",
     "Certainty",
@@ -89,6 +93,7 @@ __all__ = [
     "Transferred",
     "Unavailable",
     "Unreachable",
+    "Unrecorded",
     "Watch",
     "current_lock",
     "fence",

@@ -10,7 +10,6 @@ from ._engine.acquire import acquire, adopt, campaign
 from ._engine.engine import Engine
 from ._engine.job import AcquireJob, Claim, CloseJob, Job, RequestJob
 from ._engine.lease import Lease
-from ._engine.once import acquire_once
 from ._engine.reporter import Reporter, hooks_courier
 from ._engine.status import status
 from ._errors import SHORTAGES, Closed, exhausted
@@ -49,9 +48,6 @@ class Core:
 
     def acquire(self, wanted: Wanted) -> AcquireJob:
         return self._lease_job(wanted, partial(acquire, wanted))
-
-    def acquire_once(self, wanted: Wanted, close_ms: int) -> AcquireJob:
-        return self._lease_job(wanted, partial(acquire_once, wanted, close_ms))
 
     def campaign(self, wanted: Wanted) -> AcquireJob:
         return self._lease_job(wanted, partial(campaign, wanted))

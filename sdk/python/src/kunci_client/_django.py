@@ -8,6 +8,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Protocol
 
+# The status that psycopg and psycopg2 give a transaction in which a statement has failed.
+_PQTRANS_INERROR = 3
+
 
 class Follower(Protocol):
     def check(self) -> None:
@@ -60,8 +63,9 @@ class Transaction:
                 self._check()
             is_committed = False
             try:
+                will_commit = is_commit and not _is_aborted(self._connection)
                 result = end()
-                is_committed = is_commit
+                is_committed = will_commit
             finally:
                 self._tell(is_committed=is_committed)
             return result
@@ -108,6 +112,12 @@ async def is_inside_transaction() -> bool:
         with suppress(RuntimeError):
             return bool(await sync.sync_to_async(open_transactions)())
     return False
+
+
+def _is_aborted(connection: Any) -> bool:
+    """After a failed statement, PostgreSQL turns a commit into a rollback, and reports no error."""
+    info = getattr(connection.connection, "info", None)
+    return getattr(info, "transaction_status", None) == _PQTRANS_INERROR
 
 
 def _may_commit(connection: Any) -> bool:

@@ -117,15 +117,33 @@ class Refused(KunciError):
     """
 
     kind = "refused"
-    # The resource was released, and stays closed.
-    _is_done = False
 
 
 class Busy(Refused):
-    """A job with `fail_if_busy` didn't run, and isn't known to be done: try again later.
+    """A job didn't run here, and isn't done.
 
-    `code` is `held`, `lock_delay`, `closed` or `waiters_ahead`. A holder may have died.
+    `code` is `closed` if an operator or a restore has closed its name, `timed_out` if a standby's
+    wait is over, or `attempts_used`. With `fail_if_busy` it may also be `held`, `lock_delay` or
+    `waiters_ahead`.
     """
+
+
+class AttemptsUsed(Busy):
+    """All attempts of a job have failed in this period. `kunci open` gives it new ones.
+
+    A task queue shouldn't retry this: the retry would wait for the next period, and take its run.
+    """
+
+
+class Unrecorded(KunciError):
+    """A job has succeeded, but no server has confirmed that it is done. So it may run again."""
+
+    kind = "unrecorded"
+
+
+def unrecorded(resource: str, why: object, code: str | None = None) -> Unrecorded:
+    message = f"the job {resource!r} has succeeded, but that wasn't recorded, so it may run again"
+    return Unrecorded(f"{message}: {why}", code=code, certainty=Certainty.UNKNOWN)
 
 
 class Closed(KunciError):

@@ -12,9 +12,10 @@ from ._clock import SECOND
 from ._engine.give_up import let_expire
 from ._engine.job import Job, ReleaseJob
 from ._engine.lease import GIVEN_BACK, PASSED_ON, End, Lease
-from ._errors import Certainty, Invalid, KunciError, LockLost, LockUncertain
+from ._errors import Certainty, KunciError, LockLost, LockUncertain, Unrecorded, unrecorded
 from ._futures import is_future, outcomes_of
 from ._log import alert, alert_once, warn
+from ._options import Closing, Duration, nanoseconds
 from ._state import Loss, State
 from ._work import Work
 
@@ -22,8 +23,10 @@ from ._work import Work
 class Holding:
     """The names and the state of a lock, and the decision whether its work has ended."""
 
-    # The `close_for` of the release at the end of a block.
-    _block_closes_for = 0.0
+    # What the release at the end of a block says.
+    _block_closing: Closing = 0
+    # The `close_for` of the program's first call of `release`.
+    _own_closing: int | None = None
     _outlasts_block = _is_left_to_expire = _has_failed_check = False
     # The unfinished future that a decorated function has returned.
     _work: Work | None = None
@@ -192,20 +195,29 @@ class Holding:
         if self._lease.report:
             self._lease.report(self._lease)
 
-    def _begin_release(self, close_for: int = 0) -> Job[None]:
+    def _note_own_release(self, close_for: Duration) -> int:
+        """Checks and returns the time of a release that the program asks for."""
+        closing = nanoseconds("close_for", close_for) if close_for else 0
+        if self._own_closing is None:
+            self._own_closing = closing
+        return closing
+
+    def _begin_release(self, closing: Closing = 0) -> Job[None]:
         """Ends the lease for its holder, and returns the job that tells the server."""
         self._end(GIVEN_BACK)
-        return ReleaseJob(self._lease, close_for)
+        return ReleaseJob(self._lease, closing)
 
-    def _fail_block(self, failure: KunciError, own_error: BaseException | None) -> bool:
-        """Makes the failure of a block's release the block's error, or returns `False`."""
-        is_unclosed = isinstance(failure, Invalid) and self._block_closes_for
-        is_lost = isinstance(failure, LockLost) and self._lease.ending() is not PASSED_ON
-        # Any other failure was logged, and doesn't undo the work.
-        if own_error is not None or not (is_unclosed or is_lost):
-            return False
-        failure.certainty = Certainty.UNKNOWN
-        return True
+    def _fail_block(self, failure: KunciError, own_error: BaseException | None) -> None:
+        """Raises the failure of a block's release, if it is to be the block's error."""
+        if not isinstance(failure, LockLost):
+            if isinstance(failure, Unrecorded):
+                raise failure
+            if self._block_closing == "done":
+                raise unrecorded(self.resource, failure) from None
+            # Any other failure was logged, and doesn't undo the work.
+        elif own_error is None and self._lease.ending() is not PASSED_ON:
+            failure.certainty = Certainty.UNKNOWN
+            raise failure
 
 
 Condition: TypeAlias = Callable[[State], bool]

@@ -3,7 +3,7 @@
 import inspect
 import traceback
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from functools import cache, partial, wraps
 from itertools import pairwise
@@ -13,36 +13,44 @@ from ._async.client import AsyncClient
 from ._async.held import AsyncHeldLock
 from ._async.held import take as take_async
 from ._blocks import finished, finished_async, refuse_generator
-from ._clock import MS
 from ._django import open_transactions
 from ._engine.job import AcquireJob
 from ._engine.lease import GIVEN_BACK
-from ._engine.refusals import unless_skipped
-from ._errors import Certainty, Invalid
+from ._engine.start import unless_done
+from ._errors import Certainty, Invalid, unrecorded
 from ._names import wrong_type
-from ._options import Duration, LockOptions, Wait, Wanted, nanoseconds, want
+from ._options import Duration, LockOptions, Wait, Wanted, want
+from ._schedule import schedule_of, standby_wait
 from ._state import Loss
 from ._sync.client import Client
 from ._sync.held import HeldLock, take
+from ._work import is_needed_by_work_on
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
-_current: ContextVar[HeldLock | AsyncHeldLock] = ContextVar("kunci_client.current_lock")
+# The locks of the jobs around the running code, with the innermost last.
+_current: ContextVar[tuple[HeldLock | AsyncHeldLock, ...]] = ContextVar(
+    "kunci_client.current_lock", default=()
+)
 
 
 def run_once(
     resource: str,
     *,
-    at_least: Duration = 0,
+    every: Duration | None = None,
+    attempts: int | None = None,
+    at_least: Duration | None = None,
+    wait: Duration | None = None,
     fail_if_busy: bool = False,
     client: Client | AsyncClient | None = None,
     **options: Unpack[LockOptions],
 ) -> "Once":
-    """Decorates a plain or `async` function, so that a call runs only if its lock is free.
+    """Decorates a plain or `async` function, so that it succeeds once in each period.
 
-    A skipped call returns `None`, and logs until when the job is skipped, at the level `INFO`. Any
-    other failure to acquire, such as `Unreachable`, is raised.
+    A call runs the function, or returns `None` if the job is done. While another call runs it, the
+    call stands by: it returns `None` when that run succeeds, and takes over if it fails or dies.
+    A run has failed if it raises any exception other than the job's own `sys.exit(0)`.
 
     The function gets its lock from `current_lock`. After a loss the call raises `LockLost`: an
     `async` function is cancelled, and a plain one has to check its lock. Put this decorator below
@@ -52,30 +60,34 @@ def run_once(
     outlives a cancelled function and its lock, so decorate the function that runs in the thread.
 
     Args:
-        resource: The name of the job's lock.
-        at_least: After a success, calls are skipped until this long after the grant. Choose more
-            than the starts on your machines differ, and at most half of the job's period, because
-            this time stands still while the cluster is down: 12 hours for a daily job. With an
-            interval timer, choose the whole period, and call several times in each. After an
-            exception other than the job's own `sys.exit(0)`, the lock is free at once. With a time
-            beyond the policy's `closeMsMax`, a call raises `Invalid` before the job.
-        fail_if_busy: Skips only a job that is done, and raises `Busy` if the lock isn't free for
-            another reason, such as a holder that may have died. If you retry then, `at_least` must
-            exceed the job's duration plus the pause between retries.
+        resource: The name of the job, and of its lock.
+        every: The job's period, which is the time between two starts on one machine: from 1 s to
+            the policy's `closeMsMax`. Give either this or `at_least`.
+        attempts: With `every`, how many runs a period may have: 1 to 1,000. Choose 1 for work that
+            must not be repeated even after a crash. Default: 3.
+        at_least: For a job without a period: it stays done until this long after the start of its
+            successful run. Its attempts have no limit.
+        wait: How long a call stands by at most. Default: until the period is over. With `at_least`
+            that is twice that time, and at least an hour.
+        fail_if_busy: Raises `Busy` in place of standing by. It is for a task queue that retries.
         client: Either kind serves both kinds of functions. Default: one `Client()` for all jobs,
             which reads the environment at the first call.
         **options: See `LockOptions`. The lock is exclusive.
+
+    Raises:
+        Busy: A call didn't run the job, and the job isn't done.
+        Unrecorded: The function has succeeded, but the cluster didn't confirm that before the
+            lease ended. The job may run again.
+        KunciError: An argument is invalid, a server refused, or all were unavailable.
     """
     if callable(resource):
         raise TypeError('the decorator needs the name of a resource: write @run_once("name")')
     if not isinstance(client, Client | AsyncClient | None):
         raise wrong_type("client", client, "a Client, an AsyncClient or None")
-    if not isinstance(fail_if_busy, bool):
-        raise Invalid(f"fail_if_busy is {fail_if_busy!r}: expected True or False")
-    wanted = want(resource, Wait.TRY, options)
+    wanted = want(resource, standby_wait(wait, fail_if_busy=fail_if_busy), options)
     if wanted.mode != "exclusive":
         raise Invalid("a job that runs once has one holder: leave out shared and permits")
-    return Once(wanted, nanoseconds("at_least", at_least) // MS, client, fail_if_busy=fail_if_busy)
+    return Once(wanted._replace(schedule=schedule_of(every, attempts, at_least)), client)
 
 
 def current_lock() -> HeldLock | AsyncHeldLock:
@@ -84,9 +96,9 @@ def current_lock() -> HeldLock | AsyncHeldLock:
     Raises:
         RuntimeError: No such function runs in this thread or task.
     """
-    if (lock := _current.get(None)) is None:
+    if not (locks := _current.get()):
         raise RuntimeError("there is no current lock: call this inside a @run_once function")
-    return lock
+    return locks[-1]
 
 
 @cache
@@ -97,16 +109,8 @@ def _shared_client() -> Client:
 class Once:
     """What `run_once` returns."""
 
-    def __init__(
-        self,
-        wanted: Wanted,
-        close_ms: int,
-        client: Client | AsyncClient | None,
-        *,
-        fail_if_busy: bool = False,
-    ) -> None:
-        self._wanted, self._close_ms, self._client = wanted, close_ms, client
-        self._fail_if_busy = fail_if_busy
+    def __init__(self, wanted: Wanted, client: Client | AsyncClient | None) -> None:
+        self._wanted, self._client = wanted, client
 
     @overload
     def __call__(
@@ -130,7 +134,7 @@ class Once:
 
     def _run(self, job: Callable[[HeldLock], T]) -> T | None:
         lock = None
-        with self._skipping():
+        with unless_done(self._wanted.resource):
             lock = take(self._acquire())
         if lock is None:
             return None
@@ -139,7 +143,7 @@ class Once:
 
     async def _run_async(self, job: Callable[[], Awaitable[T]]) -> T | None:
         lock = None
-        with self._skipping():
+        with unless_done(self._wanted.resource):
             lock = await take_async(self._acquire())
         if lock is None:
             return None
@@ -148,14 +152,16 @@ class Once:
                 return await finished_async(lock, job())
 
     def _acquire(self) -> AcquireJob:
-        return (self._client or _shared_client())._core.acquire_once(self._wanted, self._close_ms)
-
-    def _skipping(self) -> AbstractContextManager[None]:
-        return unless_skipped(self._wanted.resource, fail_if_busy=self._fail_if_busy)
+        wanted = self._wanted
+        is_nested = any(lock.resource == wanted.resource for lock in _held_around())
+        if is_nested or is_needed_by_work_on(wanted.resource):
+            # A standby would wait for a run that waits for it.
+            wanted = wanted._replace(wait=Wait.TRY)
+        return (self._client or _shared_client())._core.acquire(wanted)
 
     @contextmanager
     def _running(self, lock: HeldLock | AsyncHeldLock) -> Iterator[None]:
-        outer = _current.set(lock)
+        outer = _current.set((*_held_around(), lock))
         try:
             yield
             self._finish(lock)
@@ -174,9 +180,18 @@ class Once:
         """Has the release mark the job as done, or returns the loss that may have cut it short."""
         if lock._work is None and not open_transactions():
             lock._end(GIVEN_BACK)
-        if (loss := lock._lease.loss()) is None:
-            lock._block_closes_for = self._close_ms / 1_000
-        return loss
+        if loss := lock._lease.loss():
+            return loss
+        if lock._own_closing == 0:
+            why = "it has released its own lock, which counts as a failure, so leave that out"
+            raise unrecorded(lock.resource, why)
+        lock._block_closing = "done"
+        return None
+
+
+def _held_around() -> list[HeldLock | AsyncHeldLock]:
+    """Leaves out the jobs that have ended. A task that one of them has made may outlive it."""
+    return [lock for lock in _current.get() if lock.loss is None]
 
 
 def _is_from_signal_handler(error: BaseException) -> bool:

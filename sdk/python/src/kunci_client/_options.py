@@ -173,6 +173,19 @@ class Wait(Enum):
 Mode: TypeAlias = Literal["exclusive", "shared"] | tuple[int, int]
 
 
+class Schedule(NamedTuple):
+    """How long a job stays done. It has either a period or a time."""
+
+    every_ms: int | None = None
+    attempts: int | None = None
+    at_least_ms: int | None = None
+
+
+# What a release says: for how many ns after its grant the resource stays closed, or that the run
+# of a job has succeeded.
+Closing: TypeAlias = int | Literal["done"]
+
+
 class Wanted(NamedTuple):
     """A lock to acquire, with checked options."""
 
@@ -186,6 +199,8 @@ class Wanted(NamedTuple):
     metadata: str
     # The other resources of a request for several, whose names all come after `resource`.
     also: tuple[str, ...] = ()
+    # It makes the request the start of a job.
+    schedule: Schedule | None = None
 
 
 class Recipient(NamedTuple):

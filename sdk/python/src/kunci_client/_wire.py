@@ -12,7 +12,7 @@ from typing import TypeAlias
 from urllib.parse import unquote_to_bytes
 
 from ._names import METADATA_BYTES_MAX, is_address
-from ._options import Mode, Wait
+from ._options import Mode, Schedule, Wait
 
 LINE_BYTES_MAX = 4_096
 TOKEN_MAX = 2**53 - 1
@@ -85,6 +85,7 @@ def acquire(
     mode: Mode,
     also: tuple[str, ...],
     metadata: str = "",
+    schedule: Schedule | None = None,
     proof: Proof | None = None,
 ) -> Request:
     wait = _seconds(wait_ms) if isinstance(wait_ms, int) else "try" if wait_ms is Wait.TRY else "0"
@@ -93,12 +94,21 @@ def acquire(
         named += f" delay={_seconds(delay_ms)}"
     if metadata:
         named += f" meta={_base64(metadata.encode())}"
+    if schedule:
+        named += _scheduled(schedule)
     if mode != "exclusive":
         named += f" mode={mode}" if isinstance(mode, str) else f" permits={mode[0]:d}/{mode[1]:d}"
     if also:
         named += f" also={','.join(map(_encode, also))}"
     ttl = "-" if proof else _seconds(ttl_ms)
     return Request(resource, f"A {_encode(resource)} {ttl} {wait} {named}{_in_session(proof)}")
+
+
+def _scheduled(schedule: Schedule) -> str:
+    if schedule.every_ms is None:
+        return f" at_least={_seconds(schedule.at_least_ms or 0)}"
+    attempts = "" if schedule.attempts is None else f" attempts={schedule.attempts}"
+    return f" every={_seconds(schedule.every_ms)}{attempts}"
 
 
 def renew(resource: str, lease_id: str, ttl_ms: int | None = None) -> Request:
@@ -109,6 +119,10 @@ def renew(resource: str, lease_id: str, ttl_ms: int | None = None) -> Request:
 def release(resource: str, lease_id: str, close_ms: int = 0, proof: Proof | None = None) -> Request:
     close = f" close={_seconds(close_ms)}" if close_ms else ""
     return Request(resource, f"R {_encode(resource)} {lease_id}{close}{_in_session(proof)}")
+
+
+def release_as_done(resource: str, lease_id: str, proof: Proof | None = None) -> Request:
+    return Request(resource, f"R {_encode(resource)} {lease_id} done=true{_in_session(proof)}")
 
 
 def transfer(

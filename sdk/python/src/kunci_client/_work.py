@@ -12,13 +12,13 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from ._clock import SECOND
 from ._engine.engine import Engine
 from ._engine.give_up import give_back
 from ._engine.lease import GIVEN_BACK
 from ._engine.reactor import Reactor
 from ._futures import AnyFuture, may_have_left_work, outcomes_of, runners, when_done
 from ._log import alert, alert_once
+from ._options import Closing
 
 if TYPE_CHECKING:
     from ._held import Holding
@@ -63,27 +63,31 @@ class Work:
             alert("the lock on %r was lost (%s) under its future", self._lease.resource, loss)
         if any(map(may_have_left_work, errors)):
             self._lock._let_expire("its future was cancelled or timed out, and its work may go on")
-        self._end(0 if errors or loss else self._lock._block_closes_for)
+        self._end(0 if errors or loss else self._lock._block_closing)
         return None
 
     def _give_way(self, *only: object) -> None:
         """Releases the lock if a future, or the event loop that it needs, waits for the lock."""
-        needed, lease = set(map(id, (*outcomes_of(self.future), self._loop))), self._lease
+        needed, lease = self._runners(), self._lease
         for engine, resources, waiting in map(_waits.__getitem__, only or _waits):
             if engine is lease.engine and waiting & needed and resources & set(lease.resources):
                 message = "the lock on %r is released early, because its own future waits for it"
                 alert_once(message, lease.resource)
-                self._end(self._lock._block_closes_for)
+                # A job isn't done before its future is.
+                self._end(0)
 
-    def _end(self, close_for: float) -> None:
+    def _runners(self) -> set[int]:
+        return set(map(id, (*outcomes_of(self.future), self._loop)))
+
+    def _end(self, closing: Closing) -> None:
         self._lock._end(GIVEN_BACK)
-        self._lease.engine.reactor.post(partial(self._release, round(close_for * SECOND)))
+        self._lease.engine.reactor.post(partial(self._release, closing))
         self._has_ended = True
 
-    def _release(self, close_for: int) -> None:
+    def _release(self, closing: Closing) -> None:
         if not self._is_releasing:
             self._is_releasing = True
-            if self._lock._is_left_to_expire or not give_back(self._lease, close_for, self._forget):
+            if self._lock._is_left_to_expire or not give_back(self._lease, closing, self._forget):
                 self._forget()
 
     def _forget(self, release: asyncio.Task[Any] | None = None) -> None:
@@ -97,6 +101,12 @@ class Work:
 def _works_on(resources: Iterable[str]) -> list[Work]:
     works = [each() for name in resources for each in list(_works.get(name, ()))]
     return [work for work in works if work and work._lease.engine.reactor is Reactor.current]
+
+
+def is_needed_by_work_on(resource: str) -> bool:
+    """Says whether the resource is held for a future that can't end while the caller waits."""
+    unfinished = [work for work in _works_on([resource]) if work._look() is not None]
+    return any(not work._runners().isdisjoint(map(id, runners())) for work in unfinished)
 
 
 @atexit.register

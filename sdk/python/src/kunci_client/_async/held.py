@@ -18,7 +18,7 @@ from .._errors import Certainty, Invalid, KunciError
 from .._futures import outcomes_of
 from .._held import BaseFlag
 from .._notices import LoopNotice, TaskNotice, stand_by_for
-from .._options import Duration, nanoseconds, recipient
+from .._options import Duration, recipient
 from .._state import Loss
 from .._transferred import Transferred
 
@@ -121,7 +121,7 @@ class AsyncHeldLock(_BaseLock[AsyncFlag]):
 
         Arguments and errors are those of `HeldLock.release`.
         """
-        await self._begin_release(nanoseconds("close_for", close_for)).wait_async()
+        await self._begin_release(self._note_own_release(close_for)).wait_async()
 
     async def transfer(
         self, to_owner: str, *, ttl: Duration | None = None, caller: str | None = None
@@ -163,10 +163,9 @@ class AsyncHeldLock(_BaseLock[AsyncFlag]):
             self._begin_release().abandon()
             return
         try:
-            await self.release(close_for=self._block_closes_for)
+            await self._begin_release(self._block_closing).wait_async()
         except KunciError as failure:
-            if self._fail_block(failure, error):
-                raise
+            self._fail_block(failure, error)
         is_own = was_stopped and isinstance(error, asyncio.CancelledError)
         if is_own and (loss := self._lease.loss()):
             raise self._lease.lost_by(loss, Certainty.UNKNOWN) from error

@@ -37,6 +37,7 @@ from .lease import Lease
 from .links import Links
 from .refusals import (
     BEST_EFFORT,
+    NOT_GRANTED,
     PAUSE,
     NotHere,
     astray,
@@ -151,7 +152,8 @@ async def _ask(
             return await request.run(on_outage)
         except TimedOut:
             # Below feature level 9, a wait without a limit ends at the policy's longest wait.
-            if wanted.request_id or wait is not Wait.NO_LIMIT:
+            # A standby's wait ends with its job's period.
+            if wanted.request_id or wanted.schedule or wait is not Wait.NO_LIMIT:
                 raise
         except Cancelled:
             if wanted.request_id or wait is Wait.TRY or not request.was_dropped:
@@ -180,7 +182,8 @@ def _rest_of(wait: Wait | int, waited: int) -> Wait | int:
 
 def _is_outage(error: KunciError) -> bool:
     is_temporary = isinstance(error, Refused) and error.retry is Retry.AFTER
-    return is_temporary or isinstance(error, Unavailable | Unreachable)
+    is_decided = error.code in NOT_GRANTED
+    return (is_temporary and not is_decided) or isinstance(error, Unavailable | Unreachable)
 
 
 def _suits_session(wanted: Wanted, engine: Engine) -> bool:
@@ -207,6 +210,7 @@ def _line(
         mode=wanted.mode,
         also=wanted.also,
         metadata=wanted.metadata,
+        schedule=wanted.schedule,
         proof=proof,
     )
 

@@ -14,7 +14,7 @@ from .._errors import Certainty, KunciError, Unavailable
 from .._options import Wait
 from .call import Fate, NoAnswer
 from .links import Links
-from .refusals import PAUSE, Passing, describe, is_wrong_cell, timed_out, unreachable
+from .refusals import PAUSE, Passing, describe, is_not_here, is_wrong_cell, timed_out, unreachable
 from .tries import Decision, Tries
 
 # How long a release, transfer, cancellation or status request is repeated, and an answer may take.
@@ -186,6 +186,35 @@ async def retry_briefly(
             if tries.open_calls or tries.was_resent:
                 retries.certainty = Certainty.UNKNOWN
             raise retries.over() from None
+
+
+async def retry_while(
+    is_wanted: Callable[[], bool], links: Links, request: wire.Request
+) -> wire.Outcome | NoAnswer | None:
+    """Repeats a request until it is decided or no longer wanted, and returns the last result.
+
+    A refusal that names a time for a retry decides nothing, and neither does a move.
+    """
+    last: wire.Outcome | NoAnswer | None = None
+    with Tries(links, request) as tries:
+        while True:
+            match result := await tries.next(_RETRY_ANSWER_WITHIN):
+                case Decision(outcome=outcome):
+                    is_temporary = (
+                        isinstance(outcome, wire.Refusal) and outcome.retry_ms is not None
+                    )
+                    if not is_temporary and not is_not_here(outcome):
+                        return outcome
+                    last = outcome
+                case Passing():
+                    last = result.refusal
+                case NoAnswer():
+                    last = result
+            if not is_wanted():
+                return last
+            if not isinstance(result, NoAnswer):
+                tries.begin_round()
+                await tries.pause(PAUSE)
 
 
 async def retry_slowly(

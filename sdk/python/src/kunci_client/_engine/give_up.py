@@ -5,17 +5,17 @@ from collections.abc import Callable
 
 from .._clock import SECOND
 from .._errors import KunciError
-from .._options import Recipient
+from .._options import Closing, Recipient
 from .._state import OWN_LOSSES, Loss
 from .._transferred import Transferred
 from .lease import Lease
-from .release import release
+from .release import release, release_as_done
 from .transfer import transfer
 
 
 def give_back(
     lease: Lease,
-    close_for: int = 0,
+    closing: Closing = 0,
     on_done: Callable[[asyncio.Task[KunciError | None]], None] | None = None,
 ) -> bool:
     """Starts to release a lease. If that is worth waiting for, `on_done` will be called.
@@ -31,7 +31,11 @@ def give_back(
     is_awaited = lease.engine.stopping is None and loss is None
     # After the client's own deadline, a release spares others the wait for the server's.
     if lease.engine.stopping is None and (loss is None or loss in OWN_LOSSES):
-        chore = release(lease.keeper.links, lease.resource, lease, lease.session, close_for)
+        chore = (
+            release_as_done(lease)
+            if closing == "done"
+            else release(lease.keeper.links, lease.resource, lease, lease.session, closing)
+        )
         lease.engine.start_chore(chore, on_done if is_awaited else None)
     lease.engine.settle()
     return is_awaited

@@ -11,9 +11,19 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from .._errors import Cancelled, Certainty, Closed, KunciError, LockLost, Retry, thread_died
+from .._errors import (
+    Cancelled,
+    Certainty,
+    Closed,
+    KunciError,
+    LockLost,
+    Retry,
+    Unrecorded,
+    thread_died,
+)
+from .._log import alert
 from .._names import wrong_type
-from .._options import Recipient, Wanted
+from .._options import Closing, Recipient, Wanted
 from .._threads import Wakeup
 from .._transferred import Transferred
 from .engine import Engine
@@ -208,10 +218,13 @@ class ReleaseJob(Job[None]):
     """The release of a lease. If it is abandoned, it goes on in the background."""
 
     _value = None
+    # A release may be abandoned before anybody has waited for it.
+    _wake_caller = staticmethod(lambda: None)
 
-    def __init__(self, lease: Lease, close_for: int) -> None:
+    def __init__(self, lease: Lease, closing: Closing) -> None:
         super().__init__(lease.engine.reactor)
-        self._lease, self._close_for = lease, close_for
+        self._lease, self._closing = lease, closing
+        self._is_abandoned = False
 
     def result_unawaited(self) -> None:
         if lost := self._lost():
@@ -225,15 +238,18 @@ class ReleaseJob(Job[None]):
 
     def _start(self) -> None:
         self._error = self._lost()
-        if not give_back(self._lease, self._close_for, self._finish):
+        if not give_back(self._lease, self._closing, self._finish):
             self._wake()
 
     def _finish(self, release: asyncio.Task[KunciError | None]) -> None:
         self._error = release.exception() or release.result()
+        if self._is_abandoned and isinstance(self._error, Unrecorded):
+            alert("%s", str(self._error))
         self._wake()
 
     def _abandon(self) -> None:
-        give_back(self._lease, self._close_for)
+        self._is_abandoned = True
+        give_back(self._lease, self._closing, self._finish if self._closing == "done" else None)
 
 
 class TransferJob(Job[Transferred]):

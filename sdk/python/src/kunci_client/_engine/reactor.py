@@ -14,8 +14,8 @@ import sys
 import threading
 import traceback
 from collections import deque
-from collections.abc import Callable
-from contextlib import AbstractContextManager, suppress
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
 from typing import Any, ClassVar, Protocol, TypeAlias
 from weakref import WeakSet
@@ -120,6 +120,8 @@ class Reactor:
         self._users: set[User | Wakeup] = set()
         # The releases and cancellations of all engines, which the end of the program waits for.
         self.chores: set[asyncio.Task[Any]] = set()
+        # How many of them report the success of a job.
+        self._exit_delays = 0
         # The `on_lost` callbacks that wait on threads of their own.
         self.waiting_notices: set[object] = set()
         self._couriers: set[Courier] = set()
@@ -214,6 +216,15 @@ class Reactor:
         """Resolves a future of a caller's loop. One system call serves all futures of a turn."""
         self._outbox.setdefault(future.get_loop(), []).append(future)
 
+    @contextmanager
+    def delaying_exit(self) -> Iterator[None]:
+        """Has the end of the program wait for this part of a chore, however long it takes."""
+        self._exit_delays += 1
+        try:
+            yield
+        finally:
+            self._exit_delays -= 1
+
     def finish_chores(self) -> None:
         """Waits for the chores, also those of orders that were just posted. Any other thread."""
 
@@ -231,7 +242,8 @@ class Reactor:
 
         done = Wakeup(may_yield=False)
         if self.post(begin):
-            done.wait(_EXIT_WITHIN)
+            while not done.wait(_EXIT_WITHIN) and self._exit_delays and not self.is_stopped:
+                pass
 
     def disown(self) -> None:
         """Closes a forked child's copies of the descriptors, without a word on any of them."""

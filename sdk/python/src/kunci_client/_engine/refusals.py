@@ -1,14 +1,12 @@
 """Classifies a server's error: whether it is temporary, whether the lease ended, and its class."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
 from typing import TypeGuard
 
 from .. import _wire as wire
 from .._errors import (
-    Busy,
     Cancelled,
     Certainty,
     Invalid,
@@ -19,7 +17,6 @@ from .._errors import (
     TimedOut,
     Unreachable,
 )
-from .._log import logger
 from .._state import Loss
 
 # The pause between two tries when the server names no shorter one.
@@ -32,7 +29,9 @@ NO_LEADER = {"no_leader", "no_quorum"}
 _PASSING = NO_LEADER | {"overloaded", "storage_low", "peer_unreachable", "not_enabled"}
 # A try-once finds that its resource isn't free.
 _TAKEN = {"held", "lock_delay", "closed", "waiters_ahead"}
-_DECIDING = _TAKEN | {
+# The answers to a try-once, or to the start of a job, that say why there is no grant.
+NOT_GRANTED = _TAKEN | {"done", "attempts_used"}
+_DECIDING = NOT_GRANTED | {
     "invalid",
     "out_of_policy",
     "tls_required",
@@ -145,11 +144,9 @@ def error_of(outcome: wire.Outcome) -> KunciError:
             return Cancelled("the server cancelled the request", code=code, retry=Retry.ANYTIME)
         case "invalid" | "out_of_policy":
             return Invalid(message, code=code)
-        case _ if code in _TAKEN:
+        case _ if code in NOT_GRANTED:
             after = Retry.ANYTIME if outcome.delay_ms is None else outcome.delay_ms / 1_000
-            taken = Refused(message, code=code, retry=after)
-            taken._is_done = code == "lock_delay" and outcome.reason is None
-            return taken
+            return Refused(message, code=code, retry=after)
     retry = Retry.NEVER if outcome.retry_ms is None else outcome.retry_ms / 1_000
     certainty = Certainty.UNKNOWN if outcome.may_be_applied else Certainty.NOT_APPLIED
     return Refused(message, code=code, certainty=certainty, retry=retry)
@@ -163,30 +160,6 @@ def unless_taken() -> Iterator[None]:
     except Refused as error:
         if error.code not in _TAKEN:
             raise
-
-
-@contextmanager
-def unless_skipped(resource: str, *, fail_if_busy: bool) -> Iterator[None]:
-    """Is `unless_taken` for a job that runs once, and logs the skip. The caller's thread."""
-    try:
-        yield
-    except Refused as error:
-        if error.code not in _TAKEN:
-            raise
-        if fail_if_busy and not error._is_done:
-            message = f"the job {resource!r} is neither done nor free ({error}): try again later"
-            retry = error.retry_after if error.retry is Retry.AFTER else error.retry
-            raise Busy(message, code=error.code, retry=retry) from None
-        why = "it is done" if error._is_done else str(error)
-        logger.info("the job %r is skipped until %s: %s", resource, _free_at(error), why)
-
-
-def _free_at(taken: Refused) -> str:
-    if taken.retry is Retry.AFTER:
-        with suppress(OverflowError):
-            at = datetime.now(UTC) + timedelta(seconds=taken.retry_after)
-            return f"about {at:%Y-%m-%d %H:%M:%S} UTC, in {taken.retry_after:.0f} s"
-    return "its lock is free"
 
 
 def timed_out(code: str | None = None) -> TimedOut:

@@ -6,11 +6,13 @@ fails is repeated in the background.
 
 from .. import _wire as wire
 from .._clock import MS
-from .._errors import Invalid, KunciError, LockLost
+from .._errors import Invalid, KunciError, LockLost, Unrecorded, unrecorded
 from .._log import warn
-from .._options import Wanted
+from .._options import Closing, Wanted
+from .._state import EXPLANATIONS
 from .._transferred import Transferred
-from .decide import retry_briefly, retry_slowly
+from .call import NoAnswer
+from .decide import retry_briefly, retry_slowly, retry_while
 from .lease import Lease
 from .links import Links
 from .refusals import ending, error_of, is_moving, is_not_here
@@ -43,13 +45,34 @@ async def release(
         return error.with_traceback(None)
 
 
+async def release_as_done(lease: Lease) -> Unrecorded | None:
+    """Reports a job's success until it is answered or the lease's deadline has passed."""
+    links, session, clock = lease.keeper.links, lease.session, lease.engine.clock
+    request = wire.release_as_done(lease.resource, lease.lease_id, _proof(session))
+    with lease.engine.reactor.delaying_exit():
+        last = await retry_while(lambda: clock() < lease.facts.deadline, links, request)
+    if isinstance(last, wire.Released):
+        return None
+    if isinstance(last, wire.Refusal) and (loss := ending(last)):
+        return unrecorded(lease.resource, f"its lock is lost: {EXPLANATIONS[loss]}", last.code)
+    if session:
+        session.while_kept(_release_later(links, lease.resource, lease, session, "done"))
+    if last is None or isinstance(last, NoAnswer):
+        return unrecorded(lease.resource, "no server has answered before its lease ended")
+    error = error_of(last)
+    return unrecorded(lease.resource, error, error.code)
+
+
 async def _release_later(
-    links: Links, resource: str, lease: _Releasable, session: Session, close_for: int
+    links: Links, resource: str, lease: _Releasable, session: Session, closing: Closing
 ) -> None:
-    request = wire.release(resource, lease.lease_id, close_for // MS, session.proof)
+    if closing == "done":
+        request = wire.release_as_done(resource, lease.lease_id, session.proof)
+    else:
+        request = wire.release(resource, lease.lease_id, closing // MS, session.proof)
 
     def is_close_refused(outcome: wire.Outcome) -> bool:
-        return close_for > 0 and isinstance(error_of(outcome), Invalid)
+        return closing != 0 and isinstance(error_of(outcome), Invalid)
 
     outcome = await retry_slowly(links, request, lambda it: _is_answer(it) or is_close_refused(it))
     if is_close_refused(outcome):

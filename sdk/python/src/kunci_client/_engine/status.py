@@ -1,7 +1,4 @@
-"""Asks for the status of a resource, and sends other requests that change nothing."""
-
-from collections.abc import Callable
-from typing import TypeVar
+"""Asks for the status of a resource."""
 
 from .. import _wire as wire
 from .._errors import Certainty, KunciError
@@ -12,20 +9,12 @@ from .engine import Engine
 from .refusals import astray, error_of, raise_if_not_here
 from .routing import routed
 
-T = TypeVar("T")
-
 
 async def status(resource: str, engine: Engine) -> Status:
-    return await inquire(engine, resource, wire.status(resource), _read)
-
-
-async def inquire(
-    engine: Engine, resource: str, request: wire.Request, read: Callable[[wire.Outcome], T]
-) -> T:
-    async def ask(cell: Cell) -> T:
+    async def ask(cell: Cell) -> Status:
         await cell.links.first_lookup()
-        raise_if_not_here(found := await retry_briefly(cell.links, request))
-        return read(found)
+        raise_if_not_here(found := await retry_briefly(cell.links, wire.status(resource)))
+        return _read(found)
 
     try:
         return await routed(engine, resource, ask)

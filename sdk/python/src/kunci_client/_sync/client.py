@@ -210,7 +210,8 @@ class Client(_BaseClient):
     def close(self) -> None:
         """Ends waiting calls with `Closed`, and waits up to 10 s for releases and cancellations.
 
-        Watches end. Held locks stay held and renewed. The connections end with the last of them.
+        The release of a successful job is waited for until its lease ends. Watches end. Held locks
+        stay held and renewed. The connections end with the last of them.
         """
         if job := self._core.close():
             job.wait()

@@ -4,9 +4,9 @@ from typing import TYPE_CHECKING
 
 from .._django import Transaction, open_transactions
 from .._engine.job import Claim
-from .._errors import Invalid, KunciError
+from .._errors import Invalid, KunciError, Refused, Retry
 from .._log import alert
-from .._options import Wait
+from .._options import Closing, Wait, Wanted
 from .._state import Loss
 
 if TYPE_CHECKING:
@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 class DeferredRelease:
     """Releases a lock when the last of its transactions has ended."""
 
-    def __init__(self, lock: "HeldLock", close_for: int, transactions: list[Transaction]) -> None:
-        self.lock, self.close_for, self._transactions = lock, close_for, transactions
+    def __init__(self, lock: "HeldLock", closing: Closing, transactions: list[Transaction]) -> None:
+        self.lock, self.closing, self._transactions = lock, closing, transactions
         for transaction in transactions:
             transaction.followers.append(self)
 
@@ -27,7 +27,7 @@ class DeferredRelease:
 
     def undo(self) -> None:
         # A job whose writes are undone isn't done.
-        self.close_for = 0
+        self.closing = 0
 
     def end(self, transaction: Transaction, *, is_committed: bool) -> None:
         self._transactions.remove(transaction)
@@ -36,7 +36,7 @@ class DeferredRelease:
         if self._transactions:
             return
         try:
-            self.lock._release_now(self.close_for)
+            self.lock._release_now(self.closing)
         except KunciError as error:
             # An error would tell the program that its commit has failed.
             if is_committed and self.lock.loss is not Loss.TRANSFERRED:
@@ -48,14 +48,14 @@ class DeferredRelease:
             self._transactions.pop().followers.remove(self)
 
 
-def defer_release(lock: "HeldLock", close_for: int) -> bool:
+def defer_release(lock: "HeldLock", closing: Closing) -> bool:
     """Returns `False` if there is no transaction to wait for, or the lock has ended."""
     transactions = open_transactions()
     if not transactions or lock._lease.ending():
         return False
     # As without a transaction, the first release of a lock counts.
     if all(release.lock is not lock for release in _deferred_in(transactions)):
-        DeferredRelease(lock, close_for, transactions)
+        DeferredRelease(lock, closing, transactions)
     return True
 
 
@@ -65,6 +65,7 @@ def take_again(claim: Claim) -> "HeldLock | None":
     Raises:
         Invalid: The request would wait for a lock that this thread's transaction holds.
         LockInDoubt: The transaction's lock is uncertain or lost.
+        Refused: The request starts a job that can't run under the transaction's lock.
     """
     wanted = claim.wanted
     names = {wanted.resource, *wanted.also}
@@ -75,9 +76,13 @@ def take_again(claim: Claim) -> "HeldLock | None":
         if held.endpoints != claim.endpoints or names.isdisjoint(lock.resources) or is_given_up:
             continue
         is_covered = names <= set(lock.resources) and held.wanted.mode in ("exclusive", wanted.mode)
-        if is_covered and not release.close_for:
+        if wanted.schedule:
+            _refuse_start(release, wanted)
+        if is_covered and not release.closing:
             lock.check()
             release.withdraw()
+            # A rollback to a savepoint may have undone the success of its earlier block.
+            lock._block_closing, lock._own_closing = 0, None
             return lock
         if wanted.wait is not Wait.TRY:
             raise Invalid(
@@ -85,6 +90,21 @@ def take_again(claim: Claim) -> "HeldLock | None":
                 "this request would wait for itself: take one lock that covers both uses first"
             )
     return None
+
+
+def _refuse_start(release: DeferredRelease, wanted: Wanted) -> None:
+    """Answers in place of the server, which would let the start stand by for its own transaction.
+
+    Returns only if the job may run again under the lock of its failed run. With a period it may
+    not, because the server has to count each attempt.
+    """
+    held = release.lock._claim.wanted
+    if held.schedule and release.closing:
+        release.lock.check()
+        raise Refused("the job is done when this Django transaction commits", code="done")
+    if not held.schedule or held.schedule.every_ms or held.schedule != wanted.schedule:
+        message = "held: its lock is held until this Django transaction ends, so call it after that"
+        raise Refused(message, code="held", retry=Retry.ANYTIME)
 
 
 def _deferred_in(transactions: list[Transaction]) -> list[DeferredRelease]:

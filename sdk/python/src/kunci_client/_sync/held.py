@@ -14,7 +14,7 @@ from .._errors import KunciError
 from .._held import BaseFlag
 from .._names import wrong_type
 from .._notices import notice_on_thread
-from .._options import Duration, nanoseconds, recipient, seconds
+from .._options import Closing, Duration, recipient, seconds
 from .._own_time import own_time
 from .._state import Loss
 from .._threads import Wakeup
@@ -85,9 +85,9 @@ class HeldLock(_BaseLock[Flag]):
         transaction has ended. A loss before the commit rolls back, and raises `LockLost` there.
 
         Args:
-            close_for: Blocks conflicting requests until this long after the lock was granted, so
-                that a job doesn't run again too soon. After a shared lock, other readers still get
-                in, and permits that this lock didn't take stay free.
+            close_for: Blocks conflicting requests until this long after the lock was granted. After
+                a shared lock, other readers still get in, and permits that this lock didn't take
+                stay free. If a job's lock was transferred here, any time says that it is done.
 
         Raises:
             LockLost: The lock had been lost or transferred before.
@@ -95,15 +95,17 @@ class HeldLock(_BaseLock[Flag]):
                 exceeds the policy's limit, and the lock was released without it.
             KunciError: No server confirmed the release. The lease isn't renewed, and expires.
         """
-        closed = nanoseconds("close_for", close_for) if close_for else 0
-        if not defer_release(self, closed):
-            self._release_now(closed)
+        self._release(self._note_own_release(close_for))
 
-    def _release_now(self, close_for: int) -> None:
+    def _release(self, closing: Closing) -> None:
+        if not defer_release(self, closing):
+            self._release_now(closing)
+
+    def _release_now(self, closing: Closing) -> None:
         try:
-            self._begin_release(close_for).wait()
+            self._begin_release(closing).wait()
         except BaseException:
-            self._begin_release(close_for).abandon()
+            self._begin_release(closing).abandon()
             raise
 
     def transfer(
@@ -145,10 +147,9 @@ class HeldLock(_BaseLock[Flag]):
         if not self._leave_block(error, traceback):
             return
         try:
-            self.release(close_for=self._block_closes_for)
+            self._release(self._block_closing)
         except KunciError as failure:
-            if self._fail_block(failure, error):
-                raise
+            self._fail_block(failure, error)
 
 
 def take(job: AcquireJob, stop: threading.Event | None = None) -> HeldLock:
