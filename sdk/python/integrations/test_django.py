@@ -241,7 +241,7 @@ def test_a_job_is_undone_with_its_own_savepoint_only(client: Client, alias: str)
 def test_a_standby_waits_for_the_transaction_and_takes_a_rollback_over(
     kunci: TestServer, client: Client, commits: bool
 ) -> None:
-    once = run_once("r", every=HOUR, client=client)
+    once: Any = run_once("r", every=HOUR, client=client)
     with atomic():
         once(pay)()
         standby = on_thread(once(lambda: "ran"))
@@ -264,7 +264,7 @@ def test_a_job_is_not_done_if_postgresql_turns_its_commit_into_a_rollback(client
 def test_a_job_does_not_stand_by_for_a_lock_or_a_failed_run_of_its_transaction(
     client: Client,
 ) -> None:
-    once = run_once("r", every=HOUR, client=client)
+    once: Any = run_once("r", every=HOUR, client=client)
     for first in (client.lock("r")(pay), once(lambda: 1 / 0)):
         with atomic():
             with suppress(ZeroDivisionError):
