@@ -28,6 +28,6 @@ pg_virtualenv -t sh -c '"$KUNCI_BIN" fence postgres install && "$@"' sh "${tests
 cd "$sdk"
 micromamba create --quiet --yes --prefix "$out/oldest-node" --channel conda-forge nodejs=20.5.1
 export NODE_UNDER_TEST=$out/oldest-node/bin/node REPO_UNDER_TEST=$repo
-"${tests[@]}" "$out"/build/test/{install,examples}.test.js
+"${tests[@]}" "$out"/build/test/{install,examples,job-exit}.test.js
 
 "$repo/sdk/windows.sh" typescript
