@@ -12,6 +12,7 @@ mod http_limits;
 mod http_passed_on;
 mod http_strangers;
 mod http_waiting;
+mod job_starts;
 mod metrics;
 mod native_calls;
 mod native_page;
