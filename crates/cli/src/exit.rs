@@ -52,9 +52,10 @@ pub(crate) enum Exit {
     PartlyClosed,
     /// `server`: the node ended by itself.
     Fatal,
-    /// `exec`: another client had the lock, or it was closed.
+    /// `exec`: another client had the lock, it was closed, or its job had no attempt left.
     Busy,
     /// `exec`, `guard` and `elect`: the lock was lost while the work ran, kunci had to end the work, or the work may go on.
+    /// Also a job's success that isn't recorded.
     Lost,
     /// `exec`: refused for another reason than a busy lock.
     NotAllowed,

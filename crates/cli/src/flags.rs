@@ -3,6 +3,7 @@
 mod access_token;
 mod dashed;
 mod endpoints;
+mod job;
 mod lock;
 mod proof;
 mod replication;
@@ -12,6 +13,7 @@ mod scope;
 pub(crate) use access_token::AccessTokenArgs;
 pub(crate) use dashed::with_plain_lease_ids;
 pub(crate) use endpoints::{AskArgs, EndpointsArgs};
+pub(crate) use job::JobArgs;
 pub(crate) use lock::{LeaseArgs, LockArgs, ModeArgs, WaitArguments, Waiting};
 pub(crate) use proof::{LeaseIdArgs, ProofArgs};
 pub(crate) use replication::replication;

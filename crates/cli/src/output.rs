@@ -10,7 +10,7 @@ use kunci_types::{Escaped, Quoted, Visible};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::time::Timespec;
 use serde::Serialize;
-use std::io::{self, ErrorKind, Write as _};
+use std::io::{self, ErrorKind, IsTerminal as _, Write as _};
 
 /// Whether output is for people or for programs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +48,12 @@ impl Output {
 
     pub(crate) fn form(&self) -> Form {
         self.form
+    }
+
+    /// Whether messages go to a terminal, and not into a log or a mail.
+    #[expect(clippy::unused_self, reason = "only this type knows where messages go")]
+    pub(crate) fn reaches_terminal(&self) -> bool {
+        io::stderr().is_terminal()
     }
 
     /// Writes an answer: the body itself under `--json`, otherwise the text that `human` makes of it.

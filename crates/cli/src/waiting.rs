@@ -4,13 +4,13 @@ use crate::cluster::environment::epoch_around;
 use crate::cluster::trouble::explain_delay;
 use crate::exit::Failure;
 use crate::exit::refusal::with_fix;
-use crate::flags::WaitArguments;
+use crate::flags::{JobArgs, WaitArguments};
 use crate::output::{Output, quoted};
 use crate::text::duration::{as_ms, human};
 use crate::text::kinds;
 use kunci_api::wire::{Code, ListedBody};
 use kunci_client::unstable::wire::Calls;
-use kunci_types::{LockSet, ResourceName};
+use kunci_types::{LockSet, ResourceName, Schedule};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -53,6 +53,8 @@ pub(crate) struct Queueing<'a> {
     calls: Calls,
     locks: &'a LockSet,
     wait: WaitArguments,
+    /// What makes the request the start of a job.
+    schedule: Option<Schedule>,
     output: &'a Output,
     /// Whether the cluster has refused to tell this caller who holds the lock.
     is_status_forbidden: bool,
@@ -63,11 +65,18 @@ pub(crate) struct Queueing<'a> {
 
 impl<'a> Queueing<'a> {
     /// Begins a wait about which nothing has been reported.
-    pub(crate) fn new(calls: Calls, locks: &'a LockSet, wait: WaitArguments, output: &'a Output) -> Self {
+    pub(crate) fn new(
+        calls: Calls,
+        locks: &'a LockSet,
+        wait: WaitArguments,
+        schedule: Option<Schedule>,
+        output: &'a Output,
+    ) -> Self {
         Self {
             calls,
             locks,
             wait,
+            schedule,
             output,
             is_status_forbidden: false,
             place_at_most: u64::MAX,
@@ -88,10 +97,43 @@ impl<'a> Queueing<'a> {
             acquired = explain_delay(&calls, retry_timeout, output, acquiring) => acquired,
             never = self.talk() => match never {},
         };
-        match acquired {
-            Ok(acquired) => Ok(acquired),
-            Err(error) => Err(self.explain(error.into()).await),
+        self.silently(std::future::ready(acquired)).await
+    }
+
+    /// Says nothing while `acquiring` runs. Only its failure tells who holds the lock.
+    pub(crate) async fn silently<T>(
+        &mut self,
+        acquiring: impl Future<Output = Result<T, kunci_client::Error>>,
+    ) -> Result<T, Failure> {
+        match (acquiring.await, self.schedule) {
+            (Ok(acquired), _) => Ok(acquired),
+            (Err(error), None) => Err(self.explain(error.into()).await),
+            (Err(error), Some(schedule)) => Err(self.explain_start(error.into(), schedule).await),
         }
+    }
+
+    /// Says why a job that isn't done can't run here. The advice for a plain lock, to wait longer, would seldom help.
+    async fn explain_start(&mut self, failure: Failure, schedule: Schedule) -> Failure {
+        let problem = failure.problem();
+        let (wait, fix) = match (failure.code, self.wait) {
+            (Some(Code::OutOfPolicy), _) => {
+                let text = problem.and_then(|problem| JobArgs::beyond_policy(schedule, &problem));
+                return Failure { text: text.unwrap_or(failure.text), ..failure };
+            }
+            (Some(Code::TimedOut), WaitArguments::UpTo(_)) => (", and the wait is over", ""),
+            (Some(Code::TimedOut), _) => (", and the time to stand by is over", ""),
+            (Some(Code::Held | Code::LockDelay | Code::WaitersAhead), _) => {
+                ("", "; leave --try out to stand by")
+            }
+            (Some(Code::Closed), _) => ("", ""),
+            _ => return failure,
+        };
+        let words = match (self.look().await, problem) {
+            (Some((_, words, _)), _) => format!(": {words}"),
+            (None, Some(problem)) if wait.is_empty() => format!(": {}", problem.detail),
+            (None, _) => String::new(),
+        };
+        Failure { text: format!("the job isn't done{wait}{words}{fix}"), ..failure }
     }
 
     /// Says what is in the way, if the lock was refused because it isn't free.
@@ -112,6 +154,7 @@ impl<'a> Queueing<'a> {
         let resources: Vec<_> = self.locks.resources().iter().map(|name| quoted(name.as_str())).collect();
         let resources = resources.join(", ");
         let limit = match self.wait {
+            WaitArguments::NoLimit if self.schedule.is_some() => "; standing by until the job is done",
             WaitArguments::NoLimit => "; the wait has no limit, --wait sets one",
             WaitArguments::Try | WaitArguments::UpTo(_) => "",
         };

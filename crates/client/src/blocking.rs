@@ -143,14 +143,14 @@ impl BlockingClient {
         self.held(lock.try_acquire())
     }
 
-    /// Runs `job` on this thread, unless it is skipped. Nothing can stop it, so it calls [`HeldLock::check`] before each step.
+    /// Runs `job` on this thread, unless the job is done. Nothing can stop it, so it calls [`HeldLock::check`] before each step.
     ///
     /// ```no_run
     /// # use {kunci_client::*, std::time::Duration};
     /// # fn example(client: blocking::BlockingClient) -> Result<(), Error> {
     /// # fn send_report(_: &HeldLock) -> Result<(), Error> { Ok(()) }
-    /// let report = client.lock("nightly-report").once(Duration::from_secs(600));
-    /// let was_skipped = client.run_once(&report, send_report)?.is_none();
+    /// let report = client.lock("nightly-report").every(Duration::from_secs(24 * 3600));
+    /// let was_done = client.run_once(&report, send_report)?.is_none();
     /// # Ok(()) }
     /// ```
     ///
@@ -161,10 +161,10 @@ impl BlockingClient {
         once: &RunOnce,
         job: impl FnOnce(&HeldLock) -> Result<T, E>,
     ) -> Result<Option<T>, E> {
-        let acquired = self.0.block_on(once.acquire()).ok_or_else(|| Error::closed(Certainty::NotApplied))?;
-        let Some(lock) = acquired? else { return Ok(None) };
-        let result = job(&lock);
-        self.0.block_on(once.release(lock, result)).ok_or_else(|| Error::closed(Certainty::Unknown))?
+        let started = self.0.block_on(once.start()).ok_or_else(|| Error::closed(Certainty::NotApplied))?;
+        let Some(run) = started? else { return Ok(None) };
+        let result = job(&run.lock);
+        self.0.block_on(run.report(result)).ok_or_else(|| Error::closed(Certainty::Unknown))?.map(Some)
     }
 
     /// Takes over a lease that was transferred.

@@ -15,7 +15,7 @@ use crate::lease::timing::as_ms;
 use crate::lock::acquire;
 use crate::lock::options::LockRequest;
 use crate::protocol::http_call::{HttpCall, encode, lock_path, with_query};
-use crate::protocol::request::{AcquireOne, Request};
+use crate::protocol::request::{AcquireOne, JOB_DONE, Request};
 use crate::protocol::response::{Decision, json};
 use crate::retry::report::Trouble;
 use backup::BackupStream;
@@ -183,6 +183,15 @@ impl Calls {
     ) -> Result<ReleaseBody, Error> {
         let close = Some(CloseFor::from_ms(as_ms(after_grant)));
         self.ask(&Request::Release { resource, proof, close, session: None }, Decision::released).await
+    }
+
+    /// Releases the lease of a job's run, and says that the job is done.
+    ///
+    /// # Errors
+    /// As [`Calls::release`].
+    pub async fn release_as_done(&self, resource: ResourceName, proof: Proof) -> Result<ReleaseBody, Error> {
+        let request = Request::Release { resource, proof, close: Some(JOB_DONE), session: None };
+        self.ask(&request, Decision::released).await
     }
 
     /// Transfers a lease to another holder. Nobody renews the new lease.

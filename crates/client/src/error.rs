@@ -4,7 +4,7 @@
 
 use crate::lease::state::{Ending, Loss, ending};
 use kunci_api::wire::{Applied, BEST_EFFORT_FIX, Code, Problem, TOKEN_NOT_IN_FORCE};
-use kunci_types::{FencingToken, Quoted, RequestId};
+use kunci_types::{FencingToken, Quoted, RequestId, ResourceName};
 use std::fmt;
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ pub enum ErrorKind {
         /// How many wait.
         queue_length: u64,
     },
-    /// A lock-delay, or [`HeldLock::release_and_stay_closed`](crate::HeldLock::release_and_stay_closed), keeps the
+    /// A lock-delay, a job that is done, or [`HeldLock::release_and_stay_closed`](crate::HeldLock::release_and_stay_closed), keeps the
     /// resource closed for this much longer.
     LockDelay(Duration),
     /// An operator has closed the resource.
@@ -61,6 +61,12 @@ pub enum ErrorKind {
         /// How many wait.
         queue_length: u64,
     },
+    /// The job isn't done, and its period or the request's wait is over, so this process no longer stands by.
+    StandbyOver,
+    /// All attempts of the job's period have failed. The next period begins after this time.
+    AttemptsUsed(Duration),
+    /// The job has succeeded, but no server has confirmed that before the lease ended. So the job may run again.
+    Unrecorded,
     /// The wait was over before the resource was free.
     TimedOut,
     /// The request was cancelled by its id. With a request id of your own, it may also have been dropped from the queue.
@@ -159,6 +165,23 @@ impl Error {
         self
     }
 
+    /// Makes this end of a wait that of a job's standby.
+    pub(crate) fn standby_over(mut self) -> Self {
+        self.0.detail = "the job isn't done, and the time to stand by is over".to_owned();
+        self.0.kind = ErrorKind::StandbyOver;
+        self.0.problem.get_or_insert_with(|| Problem::timed_out().into());
+        self
+    }
+
+    /// Makes this error of a release the reason why a job's success isn't recorded.
+    pub(crate) fn unrecorded(mut self, job: &ResourceName) -> Self {
+        self.0.detail = format!(
+            "the job {job} has succeeded, but that couldn't be recorded, so it may run again: {self}"
+        );
+        (self.0.kind, self.0.retry) = (ErrorKind::Unrecorded, Retry::Never);
+        self
+    }
+
     pub(crate) fn problem(&self) -> Option<&Problem> {
         self.0.problem.as_deref()
     }
@@ -176,8 +199,7 @@ impl Error {
         &self.0.kind
     }
 
-    /// Whether the request failed because the resource is held, closed or waited for. An acquire that waits would
-    /// have queued instead.
+    /// Whether the request failed because the resource is held, closed or waited for, or because a job that isn't done can't run here.
     ///
     /// ```no_run
     /// # use kunci_client::*;
@@ -189,8 +211,16 @@ impl Error {
     /// # Ok(()) }
     /// ```
     pub fn is_not_free(&self) -> bool {
-        use ErrorKind::{Held, LockDelay, ResourceClosed, WaitersAhead};
-        matches!(self.kind(), Held { .. } | LockDelay(_) | ResourceClosed { .. } | WaitersAhead { .. })
+        use ErrorKind::{AttemptsUsed, Held, LockDelay, ResourceClosed, StandbyOver, WaitersAhead};
+        matches!(
+            self.kind(),
+            Held { .. }
+                | LockDelay(_)
+                | ResourceClosed { .. }
+                | WaitersAhead { .. }
+                | AttemptsUsed(_)
+                | StandbyOver
+        )
     }
 
     /// Whether no server could be reached, or none could decide for now.
@@ -199,7 +229,7 @@ impl Error {
         matches!(self.kind(), Unreachable | Unavailable(_) | Refused(Code::RateLimited))
     }
 
-    /// Whether the resource isn't free because its last holder has finished, and has
+    /// Whether the resource isn't free because its job is done, or its last holder has
     /// [left it closed](crate::HeldLock::release_and_stay_closed).
     pub fn is_done(&self) -> bool {
         self.problem().is_some_and(Problem::is_done)
@@ -277,7 +307,7 @@ impl Error {
                 Retry::Anytime
             }
             (ErrorKind::Cancelled | ErrorKind::LeaseEnded(_), _) => Retry::Anytime,
-            (ErrorKind::LockDelay(delay), _) => Retry::After(*delay),
+            (ErrorKind::LockDelay(delay) | ErrorKind::AttemptsUsed(delay), _) => Retry::After(*delay),
             (ErrorKind::ResourceClosed { remaining, .. }, _) => {
                 remaining.map_or(Retry::Anytime, Retry::After)
             }
@@ -324,6 +354,7 @@ impl ErrorKind {
                 queue_length: problem.queue_length.unwrap_or_default(),
             },
             Code::LockDelay => Self::LockDelay(remaining),
+            Code::AttemptsUsed => Self::AttemptsUsed(remaining),
             Code::Closed => Self::ResourceClosed {
                 reason: problem.reason.clone().unwrap_or_default(),
                 remaining: problem.remaining_ms.map(Duration::from_millis),

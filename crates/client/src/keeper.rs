@@ -180,11 +180,11 @@ impl Keeper {
             KeeperCommand::Join(join) => self.join(join),
             KeeperCommand::SessionEnded { key, how } => self.end_session(key, how),
             KeeperCommand::Forget { key } => self.forget(key),
-            KeeperCommand::Release { key, lease, close, reply } => {
+            KeeperCommand::Release { key, lease, kind, reply } => {
                 self.forget(key);
                 let links = self.links.clone();
                 self.others.push(Box::pin(async move {
-                    let released = release::release_for_holder(&links, &lease, close).await;
+                    let released = release::release_for_holder(&links, &lease, kind).await;
                     if let Some(reply) = reply {
                         let _ = reply.send(released);
                     }

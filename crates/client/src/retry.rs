@@ -2,7 +2,7 @@
 //! applied only once.
 //!
 //! One of two policies chooses the next attempt. `configured` follows the client's timeouts and the request's wait. `fixed` gives a
-//! short request, such as a release, 5 s whatever the client's options are.
+//! short request, such as a release, 5 s whatever the client's options are, and a job's success the rest of its lease.
 
 mod attempts;
 pub(crate) mod configured;

@@ -15,8 +15,9 @@ pub use kunci_api as api;
 
 use crate::client::Client;
 use crate::error::Error;
-use kunci_types::{RequestId, ResourceName};
-use std::time::Duration;
+use crate::lock::held::HeldLock;
+use crate::lock::options::LockRequest;
+use kunci_types::{RequestId, Schedule};
 
 /// The calls of the HTTP API, with the bodies of [`kunci_api::wire`].
 pub mod wire {
@@ -47,16 +48,17 @@ pub fn renewal_failure(client: &Client) -> Option<String> {
     client.context().cells.renewal_failure()
 }
 
-/// Asks whether a release may keep the resource closed for `at_least`.
+/// Makes the request the start of a job, if there is a schedule. A job that is done refuses it with [`Code::Done`](crate::Code::Done).
+pub fn with_schedule(request: LockRequest, schedule: Option<Schedule>) -> LockRequest {
+    request.schedule(schedule)
+}
+
+/// Releases the lock of a job's run as a success. The release is repeated until it is answered, or the lease's deadline has passed.
 ///
 /// # Errors
-/// [`Invalid`](crate::ErrorKind::Invalid) if the policy forbids it, and the [common errors](Error#common-errors).
-pub async fn check_at_least(
-    client: &Client,
-    resource: &ResourceName,
-    at_least: Duration,
-) -> Result<(), Error> {
-    crate::lock::once::check_at_least(client.context(), resource, at_least).await
+/// [`Unrecorded`](crate::ErrorKind::Unrecorded) if no server has confirmed it.
+pub async fn release_as_done(lock: HeldLock) -> Result<(), Error> {
+    lock.release_as_done().await
 }
 
 /// The environment variable through which a guardian gives its secret to the programs that it runs.

@@ -15,6 +15,7 @@ pub mod text_file;
 mod ancestors;
 mod boot;
 mod clock;
+mod exit_warning;
 mod host;
 mod inline;
 mod log_throttle;
@@ -32,6 +33,7 @@ mod time;
 
 pub use ancestors::ProcessIdentity;
 pub use boot::{Alarm, BootClock, MachineDeadline, boot_now};
+pub use exit_warning::ExitWarning;
 pub use host::Host;
 pub use host::Randomness;
 pub use host::network::{Arrivals, SimulatedNetwork};

@@ -20,7 +20,6 @@ use lock::ExecLock;
 use rustix::process::Signal;
 use std::ffi::OsString;
 use std::io;
-use std::time::Duration;
 use supervise::{ExecOutcome, Supervisor};
 
 /// A command, and how it is run under a lock.
@@ -35,8 +34,8 @@ pub struct LockedCommand<'a> {
     pub signals: AllSignals,
     /// Which processes they are passed to.
     pub signal_to: SignalTo,
-    /// If the command succeeds, the resource stays closed until this long after the grant.
-    pub at_least: Option<Duration>,
+    /// Whether the lock is that of a job's run, whose success the cluster has to record.
+    pub is_job: bool,
     /// Where messages go.
     pub output: &'a dyn Messages,
 }
@@ -53,6 +52,8 @@ pub enum ExecError {
     Lost,
     /// The command has exited with 0, but others of its processes had to be ended. The user was told.
     CutShort,
+    /// The job has succeeded, but the cluster hasn't confirmed that. The text says so, and why.
+    Unrecorded(String),
 }
 
 impl LockedCommand<'_> {
@@ -69,7 +70,7 @@ impl LockedCommand<'_> {
         let lock = lock.begin_work();
         tree.set_deadline(reaper_kills_at(lock.deadline()));
         tree.start();
-        let Self { settings, signals, signal_to, at_least, output, .. } = self;
+        let Self { settings, signals, signal_to, is_job, output, .. } = self;
         let keeper = CommandKeeper::new(settings);
         let mut leftovers = Leftovers::new(settings.grace(), output);
         let supervisor = Supervisor {
@@ -77,7 +78,7 @@ impl LockedCommand<'_> {
             keeper,
             settings,
             lock: ExecLock::new(&lock),
-            signals,
+            signals: &signals,
             signal_to,
             term: TermRecipients::default(),
             leftovers: &mut leftovers,
@@ -100,14 +101,16 @@ impl LockedCommand<'_> {
             (None, _) => Err(ExecError::Lost),
         };
         tree.dismiss();
-        let kind = match (&result, at_least) {
+        let work = proof.as_ref().map(WorkEnded::by_exit);
+        let kind = match (&result, &work) {
             (Err(ExecError::Lost), _) if lock.held().is_final() => ReleaseKind::AtHoldLimit,
             (Err(ExecError::Lost), _) => ReleaseKind::AfterLoss,
-            (Ok(CommandEnd::Code(0)), Some(at_least)) => ReleaseKind::StayClosed(at_least),
+            (Ok(CommandEnd::Code(0)), Some(work)) if is_job => {
+                return lock.report_success(work, &signals).await.map_err(ExecError::Unrecorded).and(result);
+            }
             // After a failure another machine may take the lock at once.
             _ => ReleaseKind::Plain,
         };
-        let work = proof.as_ref().map(WorkEnded::by_exit);
         lock.settle(
             work.ok_or_else(|| WorkMayRun("a process of the command still runs".to_owned())),
             kind,

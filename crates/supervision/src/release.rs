@@ -1,15 +1,16 @@
 //! Decides whether a lock is released. Every release needs a [`WorkEnded`], and the functions that make one list all accepted proofs.
 
 use crate::messages::Messages;
+use crate::signals::AllSignals;
 use crate::tree::{CommandEnd, ProcessesEnded, Tree};
-use kunci_client::unstable::renewal_failure;
 use kunci_client::unstable::wire::Calls;
+use kunci_client::unstable::{release_as_done, renewal_failure};
 use kunci_client::{Client, Error, ErrorKind, HeldLock, InDoubt, Loss};
 use kunci_process::{Alarm, Moment, boot_now};
 use kunci_types::{ResourceName, SessionSecret};
 use std::mem::ManuallyDrop;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// How long a release may take. The client tries for 5 s and then knows what went wrong.
 const RELEASE_MAX: Duration = Duration::from_millis(5_500);
@@ -53,8 +54,6 @@ pub(crate) enum ReleaseKind {
     AfterLoss,
     /// The hold limit has ended the work. The lease is left to expire, which is seconds away, so that the history names the limit.
     AtHoldLimit,
-    /// Nobody else gets the resource until this long after the grant.
-    StayClosed(Duration),
 }
 
 /// A lock under which no work has begun.
@@ -136,19 +135,29 @@ impl LockInUse {
             Ok(Err(error)) => output.describe(&error),
             Err(_) => format!("no answer within {at_most:?}"),
         };
-        output.write(&match kind {
-            ReleaseKind::StayClosed(_) => {
-                format!("keep {resources} closed: {why}; it may be free before --at-least is over")
-            }
-            _ => format!("release {resources}: {why}; its lease ends by itself"),
-        });
+        output.write(&format!("release {resources}: {why}; its lease ends by itself"));
+    }
+
+    /// Releases the lock of a job that has succeeded, and repeats that until the lease ends. The error is the message for the user.
+    pub(crate) async fn report_success(self, _: &WorkEnded, signals: &AllSignals) -> Result<(), String> {
+        let held = ManuallyDrop::into_inner(self.held);
+        // A signal that came with the job's end must not cost its success. But a lease can last for an hour.
+        let interrupted = async {
+            sleep(RELEASE_MAX).await;
+            signals.next_ending().await
+        };
+        tokio::select! {
+            biased;
+            released = release_as_done(held) => released.map_err(|error| error.to_string()),
+            _ = interrupted => Err(format!(
+                "the job {} has succeeded, but a signal came before the cluster had recorded that, so it may run again",
+                self.resources
+            )),
+        }
     }
 }
 
 async fn release(held: HeldLock, kind: ReleaseKind, client: &Client) -> Result<(), Error> {
-    if let ReleaseKind::StayClosed(at_least) = kind {
-        return held.release_and_stay_closed(at_least).await;
-    }
     if matches!(held.check(), Err(InDoubt::Lost(Loss::Ended(_)))) {
         return Ok(());
     }

@@ -1,7 +1,7 @@
 //! `kunci acquire`.
 
 use crate::exit::{Exit, Failure};
-use crate::flags::{AskArgs, LockArgs, WaitArguments, Waiting};
+use crate::flags::{AskArgs, JobArgs, LockArgs, WaitArguments, Waiting};
 use crate::output::{Output, card};
 use crate::text::duration::{human, parse_positive};
 use crate::text::names;
@@ -9,6 +9,7 @@ use crate::waiting::Queueing;
 use clap::Args;
 use kunci_api::wire::{GrantBody, Proof, parse_lease_id};
 use kunci_client::unstable::wire::Calls;
+use kunci_client::unstable::with_schedule;
 use kunci_client::{Error, LockRequest};
 use kunci_supervision::signals::Signals;
 use kunci_types::{RequestId, ResourceName};
@@ -23,6 +24,8 @@ pub(crate) struct AcquireArgs {
     #[command(flatten)]
     pub(crate) waiting: Waiting,
     #[command(flatten)]
+    pub(crate) job: JobArgs,
+    #[command(flatten)]
     pub(crate) lock: LockArgs,
     /// An id that makes a retry safe: an acquire that is repeated with the same id gets no second lease. Use a new id
     /// for each new acquire. Default: 128 random bits.
@@ -35,8 +38,9 @@ pub(crate) struct AcquireArgs {
 /// Acquires the lock. When interrupted, it leaves neither a lease nor a waiter behind.
 pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Failure> {
     let locks = args.lock.locks()?;
+    let schedule = args.job.schedule(&locks)?;
     let client = args.lock.client(&args.ask.target()?.for_locks(args.lock.best_effort))?;
-    let mut lock = args.lock.request(&client)?;
+    let mut lock = with_schedule(args.lock.request(&client)?, schedule);
     if let Some(request_id) = &args.request_id {
         names::read("requestId", RequestId::parse(request_id))?;
         lock = lock.request_id(request_id);
@@ -48,7 +52,7 @@ pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Fai
         Failure::new(Exit::Unavailable, format!("catch signals: {error}; nothing was asked"))
     })?;
     let calls = Calls::of(&client);
-    let mut queueing = Queueing::new(calls.clone(), &locks, args.waiting.wait(), output);
+    let mut queueing = Queueing::new(calls.clone(), &locks, args.waiting.wait(), schedule, output);
     let granting = grant(&calls, lock, args.waiting.wait());
     let granted = tokio::select! {
         biased;

@@ -23,7 +23,10 @@ pub(crate) struct ReleaseArgs {
     pub(crate) resource: String,
     #[command(flatten)]
     pub(crate) proof: ProofArgs,
-    /// Keep the resource closed until this long after the grant, so that a job doesn't run again too soon. If the
+    /// Record that the job is done, after an acquire with --every or --at-least. Without this, its run has failed.
+    #[arg(long, conflicts_with = "at_least")]
+    pub(crate) done: bool,
+    /// Keep the resource closed until this long after the grant. If the
     /// duration exceeds the policy's closeMsMax, the release is refused. `kunci open` opens the resource early.
     #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) at_least: Option<Duration>,
@@ -40,6 +43,7 @@ pub(crate) async fn run(args: &ReleaseArgs, output: &Output) -> Result<Exit, Fai
     let releasing = async {
         match args.at_least {
             Some(at_least) => calls.release_and_stay_closed(resource, proof, at_least).await,
+            None if args.done => calls.release_as_done(resource, proof).await,
             None => calls.release(resource, proof).await,
         }
     };

@@ -63,6 +63,7 @@ fn fix(code: Code) -> Option<&'static str> {
         Code::Held | Code::WaitersAhead => "use --wait to queue for it",
         Code::LockDelay => "use --wait to get it once the delay is over",
         Code::Closed => "use --wait to get it once it is open",
+        Code::AttemptsUsed => "`kunci open RESOURCE` gives it new attempts",
         Code::OtherMode => "`kunci status` and `kunci queue` show who uses it so",
         Code::TimedOut => "use a longer --wait",
         Code::Cancelled => "ask again with a new request id",

@@ -31,14 +31,15 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
     let settings =
         GraceSettings::new(args.ttl, args.grace).map_err(|error| Failure::usage(error.to_string()))?;
     let target = args.cluster.target()?.for_locks(args.lock.best_effort);
+    let locks = args.lock.locks()?;
+    let schedule = args.job.schedule(&locks)?;
     is_there(args)?;
     warn_without_proc(output);
-    let locks = args.lock.locks()?;
     let options = args.fence_postgres.then(|| fence_postgres::inherited(&locks)).transpose()?;
     let signals = AllSignals::catch().map_err(|error| {
         Failure::new(Exit::Unavailable, format!("catch signals: {error}; nothing was started"))
     })?;
-    let lock = match taking::take(args, &locks, &target, settings, &signals, output).await {
+    let lock = match taking::take(args, &locks, schedule, &target, settings, &signals, output).await {
         Ok(lock) => lock,
         Err(NotTaken::Interrupted(signal)) => return Ok(Exit::Signal(signal.as_raw())),
         Err(NotTaken::Refused(failure)) => return refused(args, &locks, failure, output),
@@ -49,13 +50,14 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
         let options = fence_postgres::options(&existing, args.lock.first(), lock.held().token().get());
         environment.set(fence_postgres::VARIABLE, options);
     }
-    let ExecArgs { ref command, signal_to, at_least, .. } = *args;
-    match (LockedCommand { command, environment, settings, signals, signal_to, at_least, output })
+    let (command, signal_to, is_job) = (&args.command, args.signal_to, schedule.is_some());
+    match (LockedCommand { command, environment, settings, signals, signal_to, is_job, output })
         .run(lock)
         .await
     {
         Ok(end) => Ok(end.into()),
         Err(ExecError::Lost | ExecError::CutShort) => Ok(Exit::Lost),
+        Err(ExecError::Unrecorded(text)) => Err(Failure::new(Exit::Lost, text)),
         Err(ExecError::Interrupted(signal)) => Ok(Exit::Signal(signal.as_raw())),
         Err(ExecError::NotStarted(error)) => {
             Err(cannot_start(command, &error).and("the lock was given back"))
@@ -89,10 +91,18 @@ fn is_there(args: &ExecArgs) -> Result<(), Failure> {
 /// The exit code and the message when the lock wasn't granted.
 fn refused(args: &ExecArgs, locks: &LockSet, failure: Failure, output: &Output) -> Result<Exit, Failure> {
     let (exit, resources) = (not_acquired(&failure), names::list(locks.resources()));
-    if exit == Exit::Busy && args.skip_ok && (failure.is_done() || !args.fail_if_busy) {
-        let until =
-            opens_at(&failure).map(|at| format!(", and can run again at about {at:.0}")).unwrap_or_default();
-        output.message(&format!("{resources}: {failure}; the command was skipped{until}"));
+    let is_skipped = if args.job.is_job() {
+        failure.code == Some(Code::Done)
+    } else {
+        exit == Exit::Busy && args.skip_ok && (failure.is_done() || !args.fail_if_busy)
+    };
+    if is_skipped {
+        // cron mails any output, and a job that is done is nothing to report.
+        if !args.job.is_job() || output.reaches_terminal() {
+            let until = opens_at(&failure).map(|at| format!(", and can run again at about {at:.0}"));
+            let until = until.unwrap_or_default();
+            output.message(&format!("{resources}: {failure}; the command was skipped{until}"));
+        }
         return Ok(Exit::Done);
     }
     let text = format!("{resources}: {failure}; the command was not started");
@@ -103,7 +113,7 @@ fn refused(args: &ExecArgs, locks: &LockSet, failure: Failure, output: &Output) 
 fn opens_at(failure: &Failure) -> Option<jiff::Timestamp> {
     let left_ms = failure
         .problem()
-        .filter(|problem| matches!(problem.code, Code::Closed | Code::LockDelay))?
+        .filter(|problem| matches!(problem.code, Code::Closed | Code::LockDelay | Code::Done))?
         .remaining_ms?;
     kunci_process::wall_now().checked_add(Duration::from_millis(left_ms))?.try_into().ok()
 }
@@ -118,6 +128,7 @@ fn not_acquired(failure: &Failure) -> Exit {
                 | Code::LockDelay
                 | Code::Closed
                 | Code::WaitersAhead
+                | Code::AttemptsUsed
                 | Code::Cancelled
                 | Code::LeaseEnded,
             ) => Exit::Busy,

@@ -13,10 +13,19 @@ fn every_example_of_the_readme_is_in_this_file() {
     // sdk/rust/check.sh runs the first example, which is a whole program.
     let blocks = include_str!("../../../client/README.md").split("```rust\n").skip(2);
     let examples: Vec<_> = blocks.map(|block| block.split_once("```").unwrap().0).collect();
-    assert_eq!(examples.len(), 7);
+    assert_eq!(examples.len(), 8);
     for example in examples {
         assert!(include_str!("client_readme.rs").contains(example), "no test runs this:\n{example}");
     }
+}
+
+async fn report(client: &Client) -> Result<(), kunci_client::Error> {
+    let job = client.lock("jobs/report").every(Duration::from_secs(24 * 3600));
+    let send = async |lock: &HeldLock| {
+        write_order(lock.token().get()).await;
+        Ok(())
+    };
+    job.run(send).await.map(drop)
 }
 
 async fn observe(client: &Client) -> Result<(), kunci_client::Error> {
@@ -93,6 +102,8 @@ async fn the_examples_take_their_locks_and_give_them_back() {
     let client = server.client().await.unwrap();
     observe(&client).await.unwrap();
     kinds(&client, &server.client().await.unwrap()).await.unwrap();
+    report(&client).await.unwrap();
+    assert!(client.lock("jobs/report").try_acquire().await.unwrap_err().is_done());
     lead(&client).await.unwrap();
     assert_eq!(client.election("election/scheduler").leader().await.unwrap(), None);
     let lock = if_free(&client).await.unwrap();

@@ -59,7 +59,7 @@ fn a_signal_that_ends_what_a_successful_command_left_makes_the_run_fail() {
 #[test]
 fn a_job_whose_step_was_ended_is_not_done_although_its_script_exits_with_0() {
     let server = Server::start();
-    let wrapped = Wrapped::start(&server, "exec r --at-least 1h", &format!("trap : TERM; {SLEEPER}; exit 0"));
+    let wrapped = Wrapped::start(&server, "exec r --every 1h", &format!("trap : TERM; {SLEEPER}; exit 0"));
     wrapped.numbers("pids", 1);
 
     signal(wrapped.process.id(), "TERM");

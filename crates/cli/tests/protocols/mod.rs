@@ -10,6 +10,7 @@ mod elect_hooks;
 #[cfg(not(portable))]
 mod guard;
 mod hold_limit;
+mod jobs;
 mod leftovers;
 mod outages;
 mod test_server;

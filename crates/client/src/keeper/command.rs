@@ -4,13 +4,13 @@ use super::Join;
 use crate::error::Error;
 use crate::keeper::grant::LeaseNames;
 use crate::keeper::published::StatePublisher;
+use crate::keeper::release::ReleaseKind;
 use crate::keeper::transfer::TransferOrder;
 use crate::lease::renewer::{Granted, RenewalKey};
 use crate::lease::state::Ending;
 use crate::session::Session;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use kunci_types::CloseFor;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::unconstrained;
@@ -31,7 +31,7 @@ pub(crate) enum KeeperCommand {
     Release {
         key: LockKey,
         lease: LeaseNames,
-        close: Option<CloseFor>,
+        kind: ReleaseKind,
         reply: Option<oneshot::Sender<Result<(), Error>>>,
     },
     /// Count a lease as lost, and then transfer it.

@@ -6,13 +6,13 @@ use crate::error::{Certainty, Error, ErrorKind};
 use crate::keeper::grant::LeaseNames;
 use crate::lease::state::{Loss, ending};
 use crate::links::{AttemptOutcome, Links, Round};
-use crate::protocol::request::Request;
+use crate::protocol::request::{JOB_DONE, Request};
 use crate::protocol::response::Decision;
-use crate::retry::fixed::{ANSWER_WITHIN, send_briefly};
+use crate::retry::fixed::{ANSWER_WITHIN, send_briefly, send_until};
 use crate::retry::route::OneCell;
 use crate::session::Session;
 use kunci_api::wire::{Code, Proof, parse_lease_id};
-use kunci_process::sleep;
+use kunci_process::{Moment, sleep};
 use kunci_types::CloseFor;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,19 +20,31 @@ use std::time::Duration;
 /// How often a release or a cancel in a session is tried after its time limit.
 const REPEAT_EVERY: Duration = Duration::from_secs(1);
 
-/// Releases a lease for its holder. If the policy refuses to keep the resource closed for `close`, the lease is released
+/// What a release says besides that the lease is over.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ReleaseKind {
+    Plain,
+    /// The resource stays closed until this long after the grant.
+    StaysClosed(CloseFor),
+    /// The job is done. It would run again without this release, which is therefore repeated until the lease's deadline.
+    JobDone {
+        deadline: Moment,
+    },
+}
+
+/// Releases a lease for its holder. If the policy refuses to keep the resource closed, the lease is released
 /// without that option, because its holder no longer uses it.
 pub(crate) async fn release_for_holder(
     links: &Links,
     lease: &LeaseNames,
-    close: Option<CloseFor>,
+    kind: ReleaseKind,
 ) -> Result<(), Error> {
     let warn = |error: &Error| {
         let then = if lease.session.is_some() { "the client goes on trying" } else { "its lease runs out" };
         tracing::warn!(resource = %lease.resource, %error, "a lock wasn't released; {then}");
     };
-    match release_with(links, lease, close).await {
-        Err(refused) if close.is_some() && *refused.kind() == ErrorKind::Invalid => {
+    match release_with(links, lease, kind).await {
+        Err(refused) if !matches!(kind, ReleaseKind::Plain) && *refused.kind() == ErrorKind::Invalid => {
             release(links, lease).await.inspect_err(warn).and(Err(refused))
         }
         released => released.inspect_err(warn),
@@ -41,12 +53,20 @@ pub(crate) async fn release_for_holder(
 
 /// Releases a lease; for 5 s at most.
 pub(crate) async fn release(links: &Links, lease: &LeaseNames) -> Result<(), Error> {
-    release_with(links, lease, None).await
+    release_with(links, lease, ReleaseKind::Plain).await
 }
 
-async fn release_with(links: &Links, lease: &LeaseNames, close: Option<CloseFor>) -> Result<(), Error> {
+async fn release_with(links: &Links, lease: &LeaseNames, kind: ReleaseKind) -> Result<(), Error> {
+    let (close, deadline) = match kind {
+        ReleaseKind::Plain => (None, None),
+        ReleaseKind::StaysClosed(close) => (Some(close), None),
+        ReleaseKind::JobDone { deadline } => (Some(JOB_DONE), Some(deadline)),
+    };
     let request = release_request(lease, close);
-    let decided = send_briefly(&mut OneCell(links), &request).await;
+    let decided = match deadline {
+        Some(deadline) => send_until(&mut OneCell(links), &request, deadline).await,
+        None => send_briefly(&mut OneCell(links), &request).await,
+    };
     // The caller of a refused `close` releases the lease without it.
     let is_refused_close = close.is_some() && decided.as_ref().is_ok_and(is_invalid);
     if !is_refused_close && !decided.as_ref().is_ok_and(is_settled) {

@@ -5,6 +5,7 @@ use crate::context::ClientContext;
 use crate::error::{Certainty, Error};
 use crate::keeper::grant::GrantedLease;
 use crate::keeper::published::{PublishedState, StatePublisher};
+use crate::keeper::release::ReleaseKind;
 use crate::keeper::transfer::{NextHolder, TransferOrder};
 use crate::keeper::{Join, Keep, KeeperCommand, LockKey, Orders};
 use crate::lease::renewer::{Granted, LeaseTime};
@@ -130,8 +131,12 @@ impl HeldLock {
         let (timing, (facts, newest), orders) = (session.timing, session.current(), cell.orders.clone());
         if let Some(loss) = facts.loss_at(context.clock.now()) {
             // If the keeper task is gone, the session expires.
-            let _ =
-                orders.send(KeeperCommand::Release { key, lease: lease.names(), close: None, reply: None });
+            let _ = orders.send(KeeperCommand::Release {
+                key,
+                lease: lease.names(),
+                kind: ReleaseKind::Plain,
+                reply: None,
+            });
             return Ok(Err(if let Loss::Ended(how) = loss { how } else { Ending::Expired }));
         }
         let facts = newest.lease_near_limit(grant, timing).map_or(facts, |granted| granted.facts());
@@ -307,11 +312,11 @@ impl HeldLock {
     /// - The [common errors](crate::Error#common-errors), if no server confirmed the release. The lease then
     ///   expires; in a session, the client goes on trying in the background.
     pub async fn release(self) -> Result<(), Error> {
-        self.end(None).await
+        self.end(ReleaseKind::Plain).await
     }
 
     /// Releases the lock, and keeps the resource closed to new grants until `after_grant` has passed since the
-    /// *grant*. Use it for a job that must not run again too soon. If that time is over, this is a plain release.
+    /// *grant*. If that time is over, this is a plain release. For a job, use [`LockRequest::every`](crate::LockRequest::every).
     ///
     /// ```no_run
     /// # use {kunci_client::*, std::time::Duration};
@@ -325,7 +330,13 @@ impl HeldLock {
     /// As [`HeldLock::release`]. When the time is beyond the policy's `closeMsMax`, the lock is released plainly, and
     /// the error is [`ErrorKind::Invalid`](crate::ErrorKind::Invalid).
     pub async fn release_and_stay_closed(self, after_grant: Duration) -> Result<(), Error> {
-        self.end(Some(CloseFor::from_ms(as_ms(after_grant)))).await
+        self.end(ReleaseKind::StaysClosed(CloseFor::from_ms(as_ms(after_grant)))).await
+    }
+
+    /// Releases the lock of a job's run as a success.
+    pub(crate) async fn release_as_done(self) -> Result<(), Error> {
+        let (deadline, job) = (self.shared.facts().deadline, self.resource().clone());
+        self.end(ReleaseKind::JobDone { deadline }).await.map_err(|cause| cause.unrecorded(&job))
     }
 
     /// Transfers the lock to another holder, ahead of the queue, under a new lease id and a larger grant token.
@@ -393,11 +404,11 @@ impl HeldLock {
     }
 
     /// Releases the lock, and waits for the confirmation unless it was lost.
-    async fn end(mut self, close: Option<CloseFor>) -> Result<(), Error> {
+    async fn end(mut self, kind: ReleaseKind) -> Result<(), Error> {
         self.is_released = true;
         let not_lost = self.check_not_lost();
         let (reply, released) = oneshot::channel();
-        self.send_release(close, Some(reply));
+        self.send_release(kind, Some(reply));
         not_lost?;
         released.await.unwrap_or_else(|_| Err(Error::closed(Certainty::Unknown)))
     }
@@ -446,13 +457,13 @@ impl HeldLock {
 
     /// Tells the keeper task to release the lease. This neither blocks nor panics, and needs no runtime, because a destructor
     /// may run anywhere.
-    fn send_release(&self, close: Option<CloseFor>, reply: Option<oneshot::Sender<Result<(), Error>>>) {
+    fn send_release(&self, kind: ReleaseKind, reply: Option<oneshot::Sender<Result<(), Error>>>) {
         self.shared.end();
         let order = match self.shared.loss() {
             Some(Loss::Ended(_)) => KeeperCommand::Forget { key: self.key },
             // After the client's own deadline, the server may still count the lease as current. Releasing it spares
             // others the wait.
-            _ => KeeperCommand::Release { key: self.key, lease: self.lease.names(), close, reply },
+            _ => KeeperCommand::Release { key: self.key, lease: self.lease.names(), kind, reply },
         };
         // If the keeper task is gone, the lease expires.
         let _ = self.orders.send(order);
@@ -462,7 +473,7 @@ impl HeldLock {
 impl Drop for HeldLock {
     fn drop(&mut self) {
         if !self.is_released {
-            self.send_release(None, None);
+            self.send_release(ReleaseKind::Plain, None);
         }
     }
 }

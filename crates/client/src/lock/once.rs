@@ -1,24 +1,22 @@
-//! Runs a job in only one of the processes that start it.
+//! Runs a job in one of the processes that start it. The server decides who runs, who stands by, and when the job is done.
 
-use crate::context::ClientContext;
-use crate::error::{Certainty, Error, ErrorKind, Retry};
+use crate::error::{Error, ErrorKind};
 use crate::lease::timing::as_ms;
+use crate::lock::acquire::{self, LockSpec};
 use crate::lock::held::HeldLock;
 use crate::lock::options::LockRequest;
-use crate::protocol::request::Request;
-use crate::protocol::response::Decision;
-use crate::session::AskOwner as _;
-use kunci_api::wire::{Code, Problem, Proof};
-use kunci_types::{CloseFor, LeaseId, ResourceName};
+use kunci_api::wire::Code;
+use kunci_process::ExitWarning;
+use kunci_types::{LockSet, Schedule};
 use std::time::Duration;
 
-/// A job that runs in one of the processes that start it. [`LockRequest::once`] makes it.
+/// A job that runs in one of the processes that start it. [`LockRequest::every`] and [`LockRequest::once`] make it.
 ///
 /// ```
 /// # include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/doc/node.inc"));
 /// # fn main() { node::run(async |address| {
 /// # let client = kunci_client::Client::connect([address]).await?;
-/// let report = client.lock("nightly-report").once(std::time::Duration::from_secs(600));
+/// let report = client.lock("nightly-report").every(std::time::Duration::from_secs(24 * 3600));
 /// let send = async |_: &kunci_client::HeldLock| Ok::<_, kunci_client::Error>("sent");
 ///
 /// assert_eq!(report.run(send).await?, Some("sent"));
@@ -29,109 +27,105 @@ use std::time::Duration;
 #[must_use = "nothing is asked before `run`"]
 pub struct RunOnce {
     request: LockRequest,
-    at_least: Duration,
+    every: Option<Duration>,
+    attempts: Option<u32>,
+    at_least: Option<Duration>,
     fails_if_busy: bool,
 }
 
+/// A run of a job, from its grant until its outcome is reported.
+pub(crate) struct JobRun {
+    pub(crate) lock: HeldLock,
+    /// Rust doesn't tell a library the exit code, so an exit inside the job can't count as a success.
+    at_exit: ExitWarning,
+}
+
 impl LockRequest {
-    /// Makes this the lock of a job that is skipped while the resource isn't free. After a success, the resource stays closed
-    /// until `at_least` after the grant. Choose more than the starts on your machines differ, and at most half the job's
-    /// period, because time in which the cluster has no leader doesn't count. That is for schedules that follow the clock. If
-    /// each process has its own interval timer, choose the whole period, and call several times in each period.
+    /// Makes this the lock of a job that succeeds once in each `period`, which is at least a second. Give the time from one start
+    /// to the next, whether the starts follow the clock or an interval timer.
+    pub fn every(self, period: Duration) -> RunOnce {
+        RunOnce { request: self, every: Some(period), attempts: None, at_least: None, fails_if_busy: false }
+    }
+
+    /// Makes this the lock of a job that stays done until `at_least` after the grant of its successful run. For a job with a
+    /// period, use [`every`](Self::every).
     pub fn once(self, at_least: Duration) -> RunOnce {
-        RunOnce { request: self, at_least, fails_if_busy: false }
+        RunOnce { request: self, every: None, attempts: None, at_least: Some(at_least), fails_if_busy: false }
     }
 }
 
 impl RunOnce {
-    /// Skips the job only if it [is done](Error::is_done). While the resource is held, perhaps by a dead process, or closed for
-    /// another reason, [`run`](Self::run) fails with an error that [is not free](Error::is_not_free), so that you can try again.
+    /// How many runs each period of [`LockRequest::every`] may have: 1 to 1,000, and by default 3. With 1, the job isn't
+    /// repeated in its period even after a crash.
+    pub fn attempts(self, attempts: u32) -> Self {
+        Self { attempts: Some(attempts), ..self }
+    }
+
+    /// Doesn't stand by. While the job's lock is held, perhaps by a dead process, [`run`](Self::run) fails with an error that
+    /// [is not free](Error::is_not_free), so that you can try again.
     pub fn fail_if_busy(self) -> Self {
         Self { fails_if_busy: true, ..self }
     }
 
-    /// Runs `job` as [`LockRequest::with`] does, and returns its value, or `None` if it was skipped.
+    /// Runs `job` as [`LockRequest::with`] does, and returns its value, or `None` if the job is done already.
+    ///
+    /// While another process runs the job, this stands by, and takes over if that run fails or dies. It stands by until the period
+    /// is over, or for the request's [`wait`](LockRequest::wait) if that is shorter.
+    ///
+    /// Return from `job` to end it. If the process exits inside it, the run has failed, and a warning on standard error says so.
     ///
     /// # Errors
-    /// - The job's own. The resource is then free at once.
-    /// - [`Invalid`](ErrorKind::Invalid), before the job, if the lock isn't exclusive or `at_least` is beyond the policy.
-    /// - [`Lost`](ErrorKind::Lost) if the lock was lost before its release. The job may then run again.
-    /// - Those of [`LockRequest::try_acquire`]. A cluster that can't be reached is an error, never a skip.
+    /// - The job's own. A standby then takes over.
+    /// - [`Invalid`](ErrorKind::Invalid), before the job, if the lock isn't exclusive, or a time or the attempts aren't allowed.
+    /// - [`StandbyOver`](ErrorKind::StandbyOver), [`AttemptsUsed`](ErrorKind::AttemptsUsed) or
+    ///   [`ResourceClosed`](ErrorKind::ResourceClosed) if the job isn't done, and can't run here. [`Error::is_not_free`] is true for them.
+    /// - [`Lost`](ErrorKind::Lost) if the lock was lost during the job.
+    /// - [`Unrecorded`](ErrorKind::Unrecorded) if the job has succeeded, and the cluster couldn't be told before the lease ended.
+    /// - Those of [`LockRequest::acquire`]. A cluster that can't be reached is an error, never a skip.
     pub async fn run<T, E: From<Error>>(
         &self,
         job: impl AsyncFnOnce(&HeldLock) -> Result<T, E>,
     ) -> Result<Option<T>, E> {
-        let Some(lock) = self.acquire().await? else { return Ok(None) };
+        let Some(JobRun { lock, at_exit }) = self.start().await? else { return Ok(None) };
         let (lock, result) = lock.run(job).await?;
-        self.release(lock, result).await
+        JobRun { lock, at_exit }.report(result).await.map(Some)
     }
 
-    /// The job's lock; `None` if the job is to be skipped.
-    pub(crate) async fn acquire(&self) -> Result<Option<HeldLock>, Error> {
-        let locks = self.request.spec_without_wait()?.locks;
-        if !locks.mode().is_exclusive() {
-            return Err(Error::invalid("a job that runs once has one holder: leave out shared and permits"));
-        }
-        check_at_least(self.request.context(), locks.first(), self.at_least).await?;
-        match self.request.clone().try_acquire().await {
-            Err(error) if error.is_done() || (error.is_not_free() && !self.fails_if_busy) => Ok(None),
-            acquired => acquired.map(Some),
-        }
-    }
-
-    /// Releases the lock after a job with this result.
-    pub(crate) async fn release<T, E: From<Error>>(
-        &self,
-        lock: HeldLock,
-        result: Result<T, E>,
-    ) -> Result<Option<T>, E> {
-        let released = if result.is_ok() && lock.loss().is_none() {
-            lock.release_and_stay_closed(self.at_least).await
-        } else {
-            lock.release().await
+    /// Stands by until it is this process's turn; `None` if the job is done.
+    pub(crate) async fn start(&self) -> Result<Option<JobRun>, Error> {
+        let spec =
+            if self.fails_if_busy { self.request.spec_without_wait()? } else { self.request.spec()? };
+        let spec = LockSpec { schedule: self.schedule(&spec.locks)?, ..spec };
+        let lock = match acquire::acquire(self.request.context(), &spec).await {
+            Err(error) if error.code() == Some(Code::Done) => return Ok(None),
+            Err(error) if *error.kind() == ErrorKind::TimedOut => return Err(error.standby_over()),
+            acquired => acquired?,
         };
+        let at_exit = ExitWarning::new(format!(
+            "kunci: the process exits inside the job {}, so the job isn't recorded as done and may run again; \
+             return from the job instead",
+            lock.resource()
+        ));
+        Ok(Some(JobRun { lock, at_exit }))
+    }
+
+    fn schedule(&self, locks: &LockSet) -> Result<Option<Schedule>, Error> {
+        Schedule::new(locks, self.every.map(as_ms), self.attempts.map(u64::from), self.at_least.map(as_ms))
+            .map_err(Error::invalid)
+    }
+}
+
+impl JobRun {
+    /// Releases the lock, which tells the server whether the job has succeeded.
+    pub(crate) async fn report<T, E: From<Error>>(self, result: Result<T, E>) -> Result<T, E> {
+        // A job that returns after a loss may have stopped early because of that loss.
+        if result.is_ok() && self.lock.loss().is_none() {
+            self.lock.release_as_done().await?;
+            return result;
+        }
+        let released = self.lock.release().await;
         let value = result?;
-        match released {
-            Err(error) if matches!(error.kind(), ErrorKind::Invalid | ErrorKind::Lost(_)) => {
-                return Err(error.into());
-            }
-            Err(error) => {
-                tracing::warn!(%error, "a finished job's lock isn't released, so the job may run again");
-            }
-            Ok(()) => {}
-        }
-        Ok(Some(value))
+        released?;
+        Ok(value)
     }
-}
-
-/// Refuses a closing time beyond the policy. The release would find that out only after the job.
-pub(crate) async fn check_at_least(
-    context: &ClientContext,
-    resource: &ResourceName,
-    at_least: Duration,
-) -> Result<(), Error> {
-    if at_least.is_zero() {
-        return Ok(());
-    }
-    let request = Request::Release {
-        resource: resource.clone(),
-        proof: Proof::LeaseId(LeaseId::NONE),
-        close: Some(CloseFor::from_ms(as_ms(at_least))),
-        session: None,
-    };
-    match context.runtime.inside(context.cells.ask_owner(&request)).await.map_err(Error::not_applied)? {
-        Decision::Refused(problem) if problem.code == Code::NotHolder => Ok(()),
-        Decision::Refused(problem) if problem.code == Code::OutOfPolicy => {
-            Err(beyond_policy(at_least, *problem))
-        }
-        other => other.expect(|_| None).map_err(Error::not_applied),
-    }
-}
-
-fn beyond_policy(at_least: Duration, problem: Problem) -> Error {
-    let detail = format!(
-        "at_least is {at_least:?}: {}; use less, or raise closeMsMax with `kunci policy`",
-        problem.detail
-    );
-    Error::new(ErrorKind::Invalid, Certainty::NotApplied, Retry::Never, detail).with_problem(problem)
 }

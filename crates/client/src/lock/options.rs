@@ -7,6 +7,7 @@ use crate::lock::acquire::{self, LockSpec, Wait};
 use crate::lock::held::HeldLock;
 use kunci_types::{
     InvalidPermits, InvalidText, LockMode, LockSet, Metadata, Owner, Permits, RequestId, ResourceName,
+    Schedule,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,6 +55,7 @@ struct Options {
     lock_delay: Duration,
     metadata: Option<String>,
     request_id: Option<String>,
+    schedule: Option<Schedule>,
 }
 
 impl Options {
@@ -80,6 +82,7 @@ impl Options {
             timing: timing.map_err(Error::invalid)?,
             has_ttl: self.ttl.is_some(),
             wait,
+            schedule: self.schedule,
             lock_delay: self.lock_delay,
             metadata: self.metadata.as_deref().map(Metadata::parse).transpose().map_err(Error::invalid)?,
             request_id: self
@@ -238,7 +241,12 @@ impl LockRequest {
         acquire::acquire(&self.context, &self.spec_without_wait()?).await
     }
 
-    pub(crate) fn context(&self) -> &ClientContext {
+    pub(crate) fn schedule(mut self, schedule: Option<Schedule>) -> Self {
+        self.options.schedule = schedule;
+        self
+    }
+
+    pub(crate) fn context(&self) -> &Arc<ClientContext> {
         &self.context
     }
 

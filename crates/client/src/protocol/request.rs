@@ -8,13 +8,18 @@ use kunci_api::wire::{
     EndGuardedRequest, LeaseTransferRequest, OwnSessionRequest, Proof, ReleaseArguments, ReleaseRequest,
     RenewRequest, Renewed, SessionProof, SessionRequest, SessionTokensRequest, TransferArguments,
 };
-use kunci_types::{CloseFor, LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Ttl, Wait};
+use kunci_types::{
+    CloseFor, LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Schedule, Ttl, Wait,
+};
 use std::time::Duration;
 
 /// A server holds a waiting call open for 20 s.
 const HELD_OPEN: Duration = Duration::from_secs(20);
 /// How long the answer to an acquire may take after its wait in the queue is over.
 const WAITED_ANSWER_WITHIN: Duration = Duration::from_secs(5);
+
+/// The closing time of a release that only says that a job is done.
+pub(crate) const JOB_DONE: CloseFor = CloseFor::from_ms(0);
 
 /// One request, for either protocol.
 #[derive(Clone, Debug)]
@@ -27,7 +32,7 @@ pub(crate) enum Request {
         resource: ResourceName,
         /// The proof that the lease is the caller's.
         proof: Proof,
-        /// How long after the grant the resource stays closed.
+        /// How long after the grant the resource stays closed. Any time says that the run of a job has succeeded.
         close: Option<CloseFor>,
         /// The lease's session, if its holder releases it.
         session: Option<SessionProof>,
@@ -65,6 +70,8 @@ pub struct AcquireOne {
     pub lock_delay: LockDelay,
     /// A note that is shown with the lock.
     pub metadata: Option<Metadata>,
+    /// What makes it the start of a job.
+    pub schedule: Option<Schedule>,
 }
 
 impl Request {
@@ -150,7 +157,6 @@ impl Request {
         };
         let request = match self {
             Self::Acquire(acquire, _) => native::Request::Acquire(native::Acquire {
-                schedule: None,
                 key: acquire.locks.first().clone(),
                 locks: acquire.locks,
                 ttl: acquire.ttl,
@@ -158,6 +164,7 @@ impl Request {
                 request_id: Some(acquire.request_id),
                 owner: Some(acquire.owner),
                 lock_delay: acquire.lock_delay,
+                schedule: acquire.schedule,
             }),
             Self::Renew(Renewed { resource: key, proof: Proof::LeaseId(lease_id), ttl }) => {
                 native::Request::Renew { key, lease_id, ttl }
@@ -213,7 +220,6 @@ impl AcquireOne {
             WaitFor::AsLongAsAllowed => Wait::UpToMs(longest_wait_ms),
         };
         let asked = AcquireArguments {
-            schedule: None,
             locks: self.locks.clone(),
             owner: self.owner.clone(),
             request_id: Some(self.request_id.clone()),
@@ -221,6 +227,7 @@ impl AcquireOne {
             wait,
             lock_delay: self.lock_delay,
             metadata: self.metadata.clone(),
+            schedule: self.schedule,
         };
         let waits = match wait {
             Wait::Try => Duration::ZERO,

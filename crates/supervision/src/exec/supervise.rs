@@ -39,7 +39,7 @@ pub(super) struct Supervisor<'a, 'b> {
     /// The lock that it runs under.
     pub(super) lock: ExecLock<'a>,
     /// The signals that we get.
-    pub(super) signals: AllSignals,
+    pub(super) signals: &'a AllSignals,
     /// Which processes they are passed to.
     pub(super) signal_to: SignalTo,
     /// Which processes have been asked to stop.

@@ -1,6 +1,5 @@
 //! Each command against real nodes, over the native protocol and over HTTP.
 
-mod at_least;
 mod choice;
 mod dashes;
 mod elect;

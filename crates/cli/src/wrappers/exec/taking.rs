@@ -8,11 +8,12 @@ use crate::flags::WaitArguments;
 use crate::output::Output;
 use crate::waiting::Queueing;
 use kunci_client::unstable::wire::Calls;
+use kunci_client::unstable::with_schedule;
 use kunci_client::{Error, HeldLock, LockRequest};
 use kunci_supervision::grace::GraceSettings;
 use kunci_supervision::release::UnusedLock;
 use kunci_supervision::signals::AllSignals;
-use kunci_types::LockSet;
+use kunci_types::{LockSet, Schedule};
 use rustix::process::Signal;
 
 /// Why the lock wasn't acquired. Neither a lease nor a waiter stays on the server.
@@ -27,6 +28,7 @@ pub(super) enum NotTaken {
 pub(super) async fn take(
     args: &ExecArgs,
     locks: &LockSet,
+    schedule: Option<Schedule>,
     target: &Target,
     settings: GraceSettings,
     signals: &AllSignals,
@@ -34,14 +36,16 @@ pub(super) async fn take(
 ) -> Result<UnusedLock, NotTaken> {
     let client = args.lock.client(target).map_err(NotTaken::Refused)?;
     let acquiring = async {
-        let (calls, wait) = (Calls::of(&client), args.waiting.wait());
-        let lock = args.lock.request(&client)?.ttl(settings.ttl());
-        checks::at_least_early(&client, locks, args.at_least).await?;
+        let (calls, wait) = (Calls::of(&client), args.wait());
+        let lock = with_schedule(args.lock.request(&client)?.ttl(settings.ttl()), schedule);
         checks::no_upgrade(&calls, locks).await?;
-        let lock = Queueing::new(calls, locks, wait, output)
-            .during(args.lock.retry_timeout(), acquire(lock, wait))
-            .await?;
-        checks::at_least(&client, locks, args.at_least).await.map(|()| lock)
+        let mut queueing = Queueing::new(calls, locks, wait, schedule, output);
+        // cron mails any output, and standing by is nothing to report.
+        if schedule.is_some() && !output.reaches_terminal() {
+            queueing.silently(acquire(lock, wait)).await
+        } else {
+            queueing.during(args.lock.retry_timeout(), acquire(lock, wait)).await
+        }
     };
     let acquired = tokio::select! {
         biased;

@@ -190,7 +190,7 @@ impl DriverLocks {
                 let leap = command.optional("leaps").map(|_| command.time("leaps")).transpose()?;
                 let fails = command.optional("fails").is_some();
                 let body = TaskBody { time: command.time("time")?, leap, fails, clock: self.clock.clone() };
-                let job = command.optional("once").map(|_| job(request.clone(), command)).transpose()?;
+                let job = job(request.clone(), command)?;
                 spawn_local(work(request, job, body))
             }
             _ => {
@@ -229,9 +229,17 @@ impl DriverLocks {
     }
 }
 
-fn job(request: LockRequest, command: &DriverCommand) -> anyhow::Result<RunOnce> {
-    let job = request.once(command.time("once")?);
-    Ok(if command.optional("fail_if_busy").is_some() { job.fail_if_busy() } else { job })
+/// The job of the command `works`, if it names one. No call of this library takes both a period and a time.
+fn job(request: LockRequest, command: &DriverCommand) -> anyhow::Result<Option<RunOnce>> {
+    let mut job = match (command.optional("every"), command.optional("once")) {
+        (None, None) => return Ok(None),
+        (Some(_), None) => request.every(command.time("every")?),
+        (_, Some(_)) => request.once(command.time("once")?),
+    };
+    if let Some(attempts) = command.optional("attempts") {
+        job = job.attempts(attempts.parse()?);
+    }
+    Ok(Some(if command.optional("fail_if_busy").is_some() { job.fail_if_busy() } else { job }))
 }
 
 /// The body of the command `works`.
@@ -263,6 +271,7 @@ async fn work(request: LockRequest, job: Option<RunOnce>, body: TaskBody) -> Res
         Err(Err(_)) => Ok(TaskEnd::Word("own_error")),
         Err(Ok(error)) if !was_entered => Ok(TaskEnd::NotEntered(error)),
         Err(Ok(error)) if matches!(error.kind(), ErrorKind::Lost(_)) => Ok(TaskEnd::Word("stopped")),
+        Err(Ok(error)) if *error.kind() == ErrorKind::Unrecorded => Ok(TaskEnd::Word("unrecorded")),
         Err(Ok(error)) => Err(error),
     }
 }
