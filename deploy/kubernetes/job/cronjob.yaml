@@ -7,8 +7,6 @@ spec:
   schedule: "0 2 * * *"
   # In a zone with daylight saving, a run can be skipped or started twice.
   timeZone: Etc/UTC
-  # This bounds only when the Job is made. Its pod may start much later, so --at-least covers half of the day.
-  # The other half is for outages of kunci, during which that time stands still.
   startingDeadlineSeconds: 120
   jobTemplate:
     spec:
@@ -28,7 +26,8 @@ spec:
             - name: report
               # Your image, with kunci in it: see the Dockerfile beside this file.
               image: report:1
-              command: [/usr/bin/kunci, exec, jobs/report, --try, --skip-ok, --fail-if-busy, --at-least=12h, --]
+              # --every is the period of the schedule above.
+              command: [/usr/bin/kunci, exec, jobs/report, --every=1d, --]
               args: [/usr/bin/printenv, KUNCI_FENCING_TOKEN]
               env:
                 - { name: KUNCI_ENDPOINTS, value: "kunci.kunci.svc:7400" }

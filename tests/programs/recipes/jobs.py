@@ -33,7 +33,7 @@ class Jobs(HalfWay):
                 self.assertEqual(len(self.assert_stops_in_order(stop, self.hold(line), resource)), 1)
 
     def test_the_crontab(self) -> None:
-        self.assert_stops(block("cron.md", "CRON_TZ=UTC").split(" report ", 1)[1], "jobs/report")
+        self.assert_stops(block("cron.md", "0 5 * * *").split(" report ", 1)[1], "jobs/report")
 
     def test_the_cronjob(self) -> None:
         self.assert_stops(container("report"), "jobs/report")

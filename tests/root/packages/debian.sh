@@ -33,9 +33,18 @@ eventually journal_has kunci log_level
 
 page "A job that runs once in a fleet"
 eventually journal_has kunci-job@report "report under token"
-echo "a second start skips the job, and a job that fails is a unit that fails"
+echo "a second start finds the job done"
 systemctl start kunci-job@report.service
 is "$(journal_has kunci-job@report "report under token" | wc -l)" 1
+echo "a timer with its own schedule needs its own period"
+mkdir /etc/systemd/system/kunci-job@hourly.timer.d
+printf '[Timer]\nOnCalendar=hourly\n' >/etc/systemd/system/kunci-job@hourly.timer.d/override.conf
+ln -s /bin/true /etc/kunci/jobs/hourly
+systemctl start kunci-job@hourly.service 2>/dev/null && fail "an hourly timer has started a daily job"
+echo EVERY=1h >/etc/kunci/jobs/hourly.env
+systemctl start kunci-job@hourly.service
+rm -r /etc/systemd/system/kunci-job@hourly.timer.d /etc/kunci/jobs/hourly{,.env}
+echo "a job that fails is a unit that fails"
 ln -s /bin/false /etc/kunci/jobs/broken
 systemctl start kunci-job@broken.service 2>/dev/null && fail "a job failed, and its unit didn't"
 is "$(systemctl show --value --property ExecMainStatus kunci-job@broken)" 1

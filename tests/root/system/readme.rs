@@ -123,28 +123,18 @@ fn every_command_about_cron_does_what_it_shows_with_the_flags_of_the_crontab() {
     let exec = &crontab[crontab.find("kunci exec").unwrap()..crontab.find(" -- ").unwrap()];
 
     assert!(steps(page).iter().any(|step| step.command.contains(&format!("{exec} -- "))), "{exec}");
-    check_page(page, 12);
+    check_page(page, 5);
 }
 
 #[test]
 fn the_daily_schedules_are_in_utc() {
     for (file, setting) in [
-        (include_str!("../../../docs/how-to/cron.md"), "CRON_TZ="),
         (include_str!("../../../deploy/systemd/kunci-job@.timer"), "OnCalendar="),
         (include_str!("../../../deploy/systemd/kunci-backup.timer"), "OnCalendar="),
         (include_str!("../../../deploy/kubernetes/job/cronjob.yaml"), "  timeZone:"),
         (include_str!("../../../deploy/helm/kunci/templates/backup.yaml"), "  timeZone:"),
     ] {
         assert!(file.lines().any(|line| line.starts_with(setting) && line.ends_with("UTC")), "{file}");
-    }
-}
-
-#[test]
-fn the_daily_cronjob_leaves_half_a_day_for_outages() {
-    let manifest = include_str!("../../../deploy/kubernetes/job/cronjob.yaml");
-    for file in [manifest, include_str!("../../../docs/how-to/kubernetes.md")] {
-        let (hours, _) = file.split_once("--at-least=").unwrap().1.split_once("h,").unwrap();
-        assert!(hours.parse::<u32>().unwrap() <= 12, "{hours}h");
     }
 }
 
