@@ -139,6 +139,7 @@ fn asked(number: u64, call: u64, wait: Wait, ttl: Ttl) -> Command {
         owner,
         request_id: request_id(number, call),
         lasts: LeaseLasts::ForTtl,
+        job: None,
         request_id_from: RequestIdFrom::Client,
         ttl: Some(ttl),
         wait,
