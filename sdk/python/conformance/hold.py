@@ -52,7 +52,7 @@ class Holder:
         self.client_options["sessions"] = command.text("way") == "session"
         self.options: dict[str, Any] = command.options() | {"lock_delay": command.seconds("delay")}
         if self.is_once:
-            self.options["every"] = command.seconds("at_least")
+            self.options["at_least"] = command.seconds("at_least")
 
     @contextmanager
     def working(self, lock: HeldLock | AsyncHeldLock) -> Iterator[None]:
