@@ -38,7 +38,13 @@ fn read_attempts(reader: &mut ByteReader<'_>) -> Result<u32, DecodeError> {
 pub(crate) fn write_job(writer: &mut ByteWriter, job: &Job) {
     writer.resource(&job.name);
     write_schedule(writer, job.schedule);
-    for number in [job.period.began_ms, job.period.due_ms, job.period_revision.get(), job.attempts.into()] {
+    for number in [
+        job.period.began_ms,
+        job.period.due_ms,
+        job.period.early_ms,
+        job.period_revision.get(),
+        job.attempts.into(),
+    ] {
         writer.u64(number);
     }
     writer.u8(job.is_done.into());
@@ -60,7 +66,11 @@ pub(crate) fn read_job(reader: &mut ByteReader<'_>) -> Result<Job, DecodeError> 
     Ok(Job {
         name: reader.resource()?,
         schedule: read_schedule(reader)?,
-        period: Period { began_ms: reader.u64("period")?, due_ms: reader.u64("period")? },
+        period: Period {
+            began_ms: reader.u64("period")?,
+            due_ms: reader.u64("period")?,
+            early_ms: reader.u64("period")?,
+        },
         period_revision: reader.revision()?,
         attempts: read_attempts(reader)?,
         is_done: reader.one_of("state of a job", &[false, true])?,

@@ -13,6 +13,8 @@ pub(crate) struct Period {
     pub(crate) began_ms: u64,
     /// When the next period is due.
     pub(crate) due_ms: u64,
+    /// How long before that a start may come. It is more than usual once a schedule has come near that border.
+    pub(crate) early_ms: u64,
 }
 
 impl Period {
@@ -20,31 +22,29 @@ impl Period {
     pub(crate) const TOLERANCE: u64 = 16;
 
     pub(crate) fn first(at_ms: u64, period_ms: u64) -> Self {
-        Self { began_ms: at_ms, due_ms: at_ms.saturating_add(period_ms) }
+        Self { began_ms: at_ms, due_ms: at_ms.saturating_add(period_ms), early_ms: period_ms / EARLY }
     }
 
     pub(super) fn earlier_by(self, ms: u64) -> Self {
-        Self { began_ms: self.began_ms.saturating_sub(ms), due_ms: self.due_ms.saturating_sub(ms) }
+        Self { began_ms: self.began_ms.saturating_sub(ms), due_ms: self.due_ms.saturating_sub(ms), ..self }
     }
 
     /// From when a start begins the next period.
     pub(super) fn opens_at_ms(self, period_ms: u64) -> u64 {
-        let early_ms = period_ms / EARLY;
-        // A schedule that lies at the border must not fall on the other side of it by chance. So a start that comes a period after
-        // the last one may be earlier still.
-        let steady_ms = self.began_ms.saturating_add(period_ms - period_ms / Self::TOLERANCE);
-        let border_ms =
-            steady_ms.clamp(self.due_ms.saturating_sub(2 * early_ms), self.due_ms.saturating_sub(early_ms));
         // Hosts that start on both sides of the border don't begin two periods.
-        border_ms.max(self.began_ms.saturating_add(early_ms))
+        self.due_ms.saturating_sub(self.early_ms).max(self.began_ms.saturating_add(period_ms / EARLY))
     }
 
     /// The period that a start at this time begins.
     pub(super) fn next(self, at_ms: u64, period_ms: u64) -> Self {
         let missed = at_ms.saturating_add(period_ms / EARLY).saturating_sub(self.due_ms) / period_ms;
         let due_ms = self.due_ms.saturating_add(missed * period_ms).saturating_add(period_ms);
-        let next = Self { began_ms: at_ms, due_ms };
         let tolerance_ms = period_ms / Self::TOLERANCE;
+        // A schedule that lies at the border must not fall on the other side of it by chance. So the border makes room for a start
+        // that comes a period after this one, and stays there, in case that start is late.
+        let room_ms = due_ms.saturating_add(tolerance_ms).saturating_sub(at_ms.saturating_add(period_ms));
+        let early_ms = room_ms.max(self.early_ms).min(period_ms / EARLY * 2);
+        let next = Self { began_ms: at_ms, due_ms, early_ms };
         let shift_ms = at_ms.saturating_sub(self.began_ms) % period_ms;
         let is_equal = shift_ms.min(period_ms - shift_ms) <= tolerance_ms;
         // Early starts move nothing, or many interval timers together would shorten the period.
