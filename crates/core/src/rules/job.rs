@@ -20,6 +20,7 @@ use crate::rules::effects::Effects;
 use crate::rules::wait::WaitFailure;
 use crate::state::table::LockTable;
 use alloc::vec::Vec;
+use core::slice;
 use kunci_types::{ClientNetwork, ClusterTime, FencingToken, ResourceName, ResourceScope};
 
 /// How long a record that is due to be forgotten stays, if its job has a run or a standby.
@@ -206,7 +207,10 @@ impl LockTable {
         let delay =
             job.last_success.as_ref().and_then(|last| self.store.holding(name, last.run.token)).cloned();
         self.store.remove_job(name);
-        self.add_event(effects, EventKind::Opened { scope: ResourceScope::Resource(name.clone()), id: None });
+        for opened in delay.as_ref().map_or(slice::from_ref(name), |delay| delay.terms.locks.resources()) {
+            let scope = ResourceScope::Resource(opened.clone());
+            self.add_event(effects, EventKind::Opened { scope, id: None });
+        }
         if let Some(delay) = delay {
             self.store.set_holding(&delay.terms.locks, delay.token, None);
             self.hand_off(effects, &delay.terms.locks);
