@@ -14,6 +14,7 @@ mod checks;
 mod cluster;
 mod history;
 mod imports;
+mod jobs;
 mod keys;
 mod kinds;
 mod leases;

@@ -2,5 +2,6 @@
 
 mod every_command;
 mod exhaustive;
+mod periods;
 mod reference;
 mod snapshot_cost;

@@ -6,6 +6,7 @@ use kunci_core::command::{
     Acquire, AskKeys, Command, Entry, LeaseLasts, Proof, Provenance, RaiseFeatureLevel, Release,
     RequestIdFrom,
 };
+use kunci_core::job::JobStart;
 use kunci_core::key::tree::{
     ConnectionNumber, TreeAction, TreeCall, TreeCalls, TreeRequest, ZnodeAcl, ZnodeMode, ZnodeWrite,
 };
@@ -13,8 +14,8 @@ use kunci_core::key::{KeyLife, KeyOperation, KeyRequest, Put, Transaction};
 use kunci_core::reply::{AcquireReply, Reply};
 use kunci_core::{FeatureLevel, LockTable};
 use kunci_types::{
-    Attempt, Caller, ClusterTime, KeyValue, LeaseId, LockDelay, LockMode, LockSet, Metadata, Origin, Owner,
-    RequestId, ResourceName, SecretHash, SessionId, Ttl, ValueForm, Wait,
+    Attempt, Caller, CloseFor, ClusterTime, KeyValue, LeaseId, LockDelay, LockMode, LockSet, Metadata,
+    Origin, Owner, RequestId, ResourceName, Schedule, SecretHash, SessionId, Ttl, ValueForm, Wait,
 };
 use rustix::time::{ClockId, clock_gettime};
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -199,10 +200,8 @@ impl Measured {
         (ALLOCATED_BYTES.get().wrapping_sub(self.before) as u64, self.table.state_bytes())
     }
 
-    /// Applies a command for each number, each from its own address, and compares the table's memory with the bytes that it
-    /// counts. Returns the counted bytes.
-    fn step(&mut self, what: &str, at_ms: u64, command: impl Fn(u64) -> Option<Command>) -> u64 {
-        let (taken_before, counted_before) = self.taken_and_counted();
+    /// Applies a command for each number, each from its own address.
+    fn apply_all(&mut self, at_ms: u64, command: impl Fn(u64) -> Option<Command>) {
         for number in 0..Self::RECORDS {
             let address = SocketAddr::from((Ipv4Addr::from(number), 7));
             let commands = Vec::from_iter(command(number.into()));
@@ -210,6 +209,12 @@ impl Measured {
             let entry = Entry::new(ClusterTime::from_ms(at_ms), commands);
             self.table.apply(&Entry { provenance: Provenance::new(None, origins), ..entry });
         }
+    }
+
+    /// Applies such commands, and compares the table's memory with the bytes that it counts. Returns the counted bytes.
+    fn step(&mut self, what: &str, at_ms: u64, command: impl Fn(u64) -> Option<Command>) -> u64 {
+        let (taken_before, counted_before) = self.taken_and_counted();
+        self.apply_all(at_ms, command);
         let (taken, counted) = self.taken_and_counted();
         let figures = format!("{what}: {taken} bytes are taken, and {counted} counted");
         assert!(taken <= counted && counted <= 3 * taken, "{figures}");
@@ -257,6 +262,39 @@ fn leases_waiters_and_delays_take_no_more_memory_than_the_policy_counts() {
         let delayed = step("delayed", 30_000, &|_| None);
         step("ended", 90_000, &|_| None);
         assert!(both > released && released == delayed, "nothing needs room after its acquire");
+    }
+}
+
+/// Each job has runs of three owners, of which the second succeeds. At the end only the records of the jobs are left.
+#[test]
+fn jobs_take_no_more_memory_than_the_policy_counts() {
+    const PERIOD_MS: u64 = 1_000_000;
+    for length in [1, 1_024] {
+        let mut measured = Measured::new();
+        let level = FeatureLevel::JOBS;
+        measured.table.apply(&Entry::new(
+            ClusterTime::START,
+            vec![Command::RaiseFeatureLevel(RaiseFeatureLevel { level })],
+        ));
+        let start = |number, turn: u64| {
+            let schedule = Schedule::Every { period_ms: PERIOD_MS, attempts: 1 };
+            let job = Some(JobStart { schedule, time_of_day_ms: turn * PERIOD_MS });
+            let acquire = long_acquire(number, turn, (length, 1, LockMode::Exclusive));
+            Acquire { job, lock_delay: LockDelay::from_ms(0), metadata: None, ..acquire }
+        };
+        for (turn, close_for) in [(0, None), (1, Some(CloseFor::from_ms(0))), (2, None)] {
+            measured.apply_all(turn * PERIOD_MS, |number| Some(Command::Acquire(start(number, turn))));
+            measured.apply_all(turn * PERIOD_MS, |number| {
+                let Acquire { locks, lease_id, .. } = start(number, turn);
+                let (resource, proof) = (locks.first().clone(), Proof::LeaseId(lease_id));
+                Some(Command::Release(Release { resource, proof, close_for, session: None }))
+            });
+        }
+        measured.step("records", 3 * PERIOD_MS, |_| None);
+
+        let jobs = measured.table.view().jobs("", None, usize::MAX, 0);
+        let with_runs = jobs.iter().filter(|job| job.last_success.is_some() && job.last_failure.is_some());
+        assert_eq!((with_runs.count(), measured.table.request_count()), (Measured::RECORDS as usize, 0));
     }
 }
 

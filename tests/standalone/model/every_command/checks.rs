@@ -77,7 +77,8 @@ fn compare_views(table: &LockTable, from_snapshot: &LockTable) {
         let view = table.view();
         let queues = NAMES.map(|name| view.queue(&ResourceName::from_log(name)));
         let lists = [view.list("", None, usize::MAX), view.expiring(usize::MAX), view.hot(usize::MAX)];
-        (queues, lists, view.sessions(None, usize::MAX), table.state_bytes(), table.next_deadline())
+        let jobs = view.jobs("", None, usize::MAX, 0);
+        (queues, lists, jobs, view.sessions(None, usize::MAX), table.state_bytes(), table.next_deadline())
     });
     assert_eq!(own, read, "a table from a snapshot shows the same");
 }

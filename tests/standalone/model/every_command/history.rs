@@ -260,13 +260,17 @@ impl RandomHistory {
         // The first round may begin lock-delays and grant waiters, which the later ones end.
         for _ in 0..4 {
             self.pass(WITHOUT_END_MS);
+            self.observer.forget_runs();
             (0..self.clusters.len()).for_each(|at| self.catch_up(at));
         }
         for ModelCluster { table, name, .. } in &self.clusters {
             let view = table.view();
             let mut listed = view.list("", None, usize::MAX);
             listed.retain(|one| view.key(&one.resource).is_none_or(|key| key.remaining_ms.is_some()));
-            assert_eq!((listed, table.session_count()), (Vec::new(), 0), "something never ends in {name}");
+            let mut jobs = view.jobs("", None, usize::MAX, 0);
+            jobs.retain(|job| table.misplaced(&job.resource).is_none());
+            let left = (listed, table.session_count(), jobs);
+            assert_eq!(left, (Vec::new(), 0, Vec::new()), "something never ends in {name}");
         }
     }
 

@@ -4,11 +4,12 @@
 
 use super::history::RandomHistory;
 use kunci_core::cell::{CellCommand, MigrationCommand};
-use kunci_core::command::{Command, OpenResources};
+use kunci_core::command::{Acquire, Command, OpenResources};
 use kunci_core::import::ImportAction;
 use kunci_core::key::KeyRequest;
 use kunci_core::key::tree::TreeAction;
 use kunci_core::session::SessionCommand;
+use kunci_types::CloseFor;
 
 macro_rules! kinds {
     ($($kind:ident: $weight:literal => $draw:ident,)*) => {
@@ -39,6 +40,8 @@ macro_rules! kinds {
 
 kinds! {
     Acquire: 40 => acquire,
+    StartJob: 25 => start_job,
+    Succeed: 8 => succeed,
     Renew: 10 => renew,
     Release: 8 => release,
     Cancel: 3 => cancel,
@@ -66,6 +69,7 @@ kinds! {
     Close: 2 => close,
     OpenClosure: 4 => open_closure,
     OpenResource: 3 => open_resource,
+    RemoveJob: 2 => remove_job,
     SetPolicy: 2 => set_policy,
     ChangeAccess: 2 => change_access,
     Configure: 1 => configure,
@@ -104,8 +108,10 @@ kinds! {
 impl CommandKind {
     pub(super) fn of(command: &Command) -> Self {
         match command {
+            Command::Acquire(Acquire { job: Some(_), .. }) => Self::StartJob,
             Command::Acquire(_) => Self::Acquire,
             Command::Renew(_) => Self::Renew,
+            Command::Release(release) if release.close_for == Some(CloseFor::from_ms(0)) => Self::Succeed,
             Command::Release(_) => Self::Release,
             Command::Cancel(_) => Self::Cancel,
             Command::Detach(_) => Self::Detach,
@@ -114,7 +120,8 @@ impl CommandKind {
             Command::Transfer(_) => Self::Transfer,
             Command::Close(_) => Self::Close,
             Command::Open(OpenResources::Closure { .. }) => Self::OpenClosure,
-            Command::Open(OpenResources::Resource(_)) | Command::RemoveJob(_) => Self::OpenResource,
+            Command::Open(OpenResources::Resource(_)) => Self::OpenResource,
+            Command::RemoveJob(_) => Self::RemoveJob,
             Command::Keys(asked) => Self::of_keys(&asked.request),
             Command::Session(SessionCommand::Begin(_)) => Self::BeginSession,
             Command::Session(SessionCommand::Keep(_)) => Self::KeepSession,

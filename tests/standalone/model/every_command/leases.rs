@@ -25,7 +25,7 @@ impl RandomHistory {
             } else {
                 earlier.session
             };
-            return Some(Command::Acquire(Acquire { lease_id, attempt, session, ..earlier }));
+            return Some(Command::Acquire(Acquire { lease_id, attempt, session, job: None, ..earlier }));
         }
         let permits = |text| LockMode::Permits(Permits::parse(text).unwrap());
         let (count, mode) = random.one_of([

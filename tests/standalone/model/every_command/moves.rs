@@ -15,6 +15,10 @@ use kunci_types::{ResourceName, SessionId, SlotRange};
 impl RandomHistory {
     pub(super) fn drain(&self, at: usize) -> Option<Command> {
         let (shard, to, _) = self.planned_move(at).filter(|(.., is_live)| !is_live)?;
+        // The releases that begin drains know no jobs.
+        if self.jobs(at).iter().any(|job| shard.contains(&job.resource)) {
+            return None;
+        }
         cell(CellCommand::Drain { shard, to, only_if_free: self.random.one_in(4) })
     }
 

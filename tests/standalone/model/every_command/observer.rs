@@ -3,7 +3,7 @@
 //! - At most one cell serves a name.
 //! - No cell serves a key of an unfinished import.
 //! - The tokens of a name grow.
-//! - A name's holders, waiters, key and znode change only with an event. So a move loses nothing.
+//! - A name's holders, waiters, key, znode and runs of a job change only with an event. So a move loses nothing.
 //! - Without an event, no lease, key or delay ends earlier than it was shown to, and no holder gets younger.
 
 use super::cluster::ModelCluster;
@@ -13,6 +13,7 @@ use kunci_core::FeatureLevel;
 use kunci_core::cell::ClusterId;
 use kunci_core::command::{Command, Entry};
 use kunci_core::event::{Event, EventKind, ResourceChange};
+use kunci_core::job::EndedRun;
 use kunci_core::key::{CHANNEL_SUFFIX, KeyOperation, KeyRange, KeyRequest, KeySelection, Transaction};
 use kunci_types::{FencingToken, KeyValue, Owner, ResourceName};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +42,8 @@ struct NameContents {
     holders: Vec<FencingToken>,
     waiter_count: usize,
     key: Option<(KeyValue, u64)>,
+    /// The last success and the last failure of its job. The record of a job with neither may come and go.
+    runs: [Option<EndedRun>; 2],
 }
 
 impl NameObserver {
@@ -58,6 +61,11 @@ impl NameObserver {
             .filter(|name| NAMES.contains(&name.as_str()) || is_used(*name))
             .cloned()
             .collect();
+    }
+
+    /// Forgets the runs that were shown, because so much time passes that the records of their jobs are forgotten.
+    pub(super) fn forget_runs(&mut self) {
+        self.shown.retain(|_, shown| shown.contents.runs == [None, None]);
     }
 
     /// Forgets what was shown, because a cluster was lost or has a second leader. Tokens must still grow.
@@ -80,7 +88,13 @@ impl NameObserver {
             self.shown.clear();
         }
         // A restored delay of several names ends when one of them turns out to have moved, since its lease had ended by then.
-        if has(|one| matches!(CommandKind::of(one), CommandKind::Discard | CommandKind::Receive)) {
+        // The start of a job's next period ends the delay of its last success.
+        if has(|one| {
+            matches!(
+                CommandKind::of(one),
+                CommandKind::Discard | CommandKind::Receive | CommandKind::StartJob
+            )
+        }) {
             self.shown
                 .values_mut()
                 .filter(|shown| shown.by == cluster.id)
@@ -166,6 +180,7 @@ impl ShownName {
             holders: holders.iter().map(|holder| holder.token).collect(),
             waiter_count: view.queue(name).len(),
             key: view.key(name).map(|key| (key.value, key.version)),
+            runs: view.job(name, 0).map(|job| [job.last_success, job.last_failure]).unwrap_or_default(),
         };
         let times_ms = holders.iter().map(|holder| (now_ms + holder.remaining_ms, holder.held_ms)).collect();
         Self {

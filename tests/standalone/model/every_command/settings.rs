@@ -53,8 +53,9 @@ impl RandomHistory {
 
     pub(super) fn open_resource(&self, at: usize) -> Option<Command> {
         let listed = self.table(at).view().list("", None, usize::MAX);
-        let closed = self.random.any(listed.into_iter().filter(|one| one.status.holder.is_none()))?;
-        Some(Command::Open(OpenResources::Resource(closed.resource)))
+        let closed = listed.into_iter().filter(|one| one.status.holder.is_none()).map(|one| one.resource);
+        let jobs = self.jobs(at).into_iter().map(|job| job.resource);
+        Some(Command::Open(OpenResources::Resource(self.random.any(closed.chain(jobs))?)))
     }
 
     pub(super) fn set_policy(&self, at: usize) -> Option<Command> {
