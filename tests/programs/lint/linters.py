@@ -21,7 +21,7 @@ def mypy(room: Room) -> None:
     """Checks the suites whose libraries have types."""
     fairness = FOREIGN.parent / "fairness"
     argv = [str(room.venv(fairness / "requirements-mypy.txt")), "-m", "mypy", "--config-file"]
-    benchmarks = ("tls.py", "cells/measure.py", "libraries/hot.py", "libraries/sessions.py", "libraries/systems.py", "zookeeper")
+    benchmarks = ("jobs.py", "tls.py", "cells/measure.py", "libraries/hot.py", "libraries/sessions.py", "libraries/systems.py", "zookeeper")
     tests = (fairness, HERE, BED, FOREIGN.parent / "openapi/with_node.py")
     room.call([*argv, str(fairness / "mypy.ini"), *map(str, tests), *(f"{ROOT}/bench/{name}" for name in benchmarks)])
     clients = ["--python-executable", str(room.venv(FOREIGN / "requirements/cutover.txt"))]
