@@ -16,6 +16,7 @@ mod feature_level;
 mod grant;
 pub mod import;
 mod invalid;
+mod job_view;
 mod lease_id;
 mod membership;
 mod mode;
@@ -72,6 +73,7 @@ pub use grant::{
     RenewResult,
 };
 pub use invalid::Invalid;
+pub use job_view::{JobRemovedBody, JobRunBody, JobStatusBody, JobsBody, ListedJobBody};
 pub use lease_id::{lease_id_text, parse_lease_id, with_lease_id_text};
 pub use membership::{
     AddBody, AddRequest, InitBody, InitRequest, RemoveBody, RemoveRequest, ReplaceBody, ReplaceRequest,

@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod backup;
 pub(crate) mod cells;
+pub(crate) mod jobs;
 pub(crate) mod sessions;
 pub(crate) mod watch;
 

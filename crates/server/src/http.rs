@@ -24,6 +24,7 @@ mod host;
 mod import;
 mod init;
 mod input;
+mod jobs;
 mod leases;
 mod locks;
 mod measured;

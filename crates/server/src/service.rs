@@ -20,6 +20,7 @@ mod counters;
 mod draw;
 mod hidden;
 mod import;
+mod jobs;
 mod key_data;
 mod key_intent;
 mod keys;
@@ -45,6 +46,7 @@ pub use change::Change;
 pub use changed::{Changed, GrantedLease, WaitingAcquire};
 pub use counters::Counters;
 pub(crate) use draw::draw_request_id;
+pub(crate) use jobs::JobsQuery;
 pub use key_data::ForcedData;
 pub(crate) use key_intent::KeyIntent;
 pub(crate) use moved_leases::EndedLease;
@@ -80,6 +82,7 @@ pub struct Service {
     backups: Arc<Semaphore>,
     refusals: Arc<Semaphore>,
     cell: Arc<cells::CellWork>,
+    job_census: Arc<jobs::JobCensus>,
     moved_leases: Arc<moved_leases::MovedLeaseNotes>,
     time_source: Arc<time_of_day::TimeSource>,
     /// The cluster's id as etcd's protocol has it: 64 bits, and never 0.
@@ -117,6 +120,7 @@ impl Service {
             backups,
             refusals,
             cell: Arc::default(),
+            job_census: Arc::default(),
             moved_leases: Arc::default(),
             time_source: Arc::default(),
             short_cluster_id,

@@ -20,6 +20,11 @@ pub(crate) fn ms_ago(ms: u64) -> String {
     text(wall_now().checked_sub(Duration::from_millis(ms)))
 }
 
+/// A time in ms since 1970 in RFC 3339, UTC, to the millisecond.
+pub(crate) fn at_ms(ms: u64) -> String {
+    text(SystemTime::UNIX_EPOCH.checked_add(Duration::from_millis(ms)))
+}
+
 /// A clock outside the years -9999 to 9999 is broken, so the latest time that can be written is used.
 fn text(at: Option<SystemTime>) -> String {
     let at = at.and_then(|at| Timestamp::try_from(at).ok()).unwrap_or(Timestamp::MAX);

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test helper fails by panicking")]
 
 mod hidden;
+mod job_views;
 mod moved_sessions;
 mod moves;
 

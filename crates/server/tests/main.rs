@@ -13,6 +13,7 @@ mod http_passed_on;
 mod http_strangers;
 mod http_waiting;
 mod job_starts;
+mod job_views;
 mod metrics;
 mod native_calls;
 mod native_page;

@@ -134,6 +134,9 @@ pub struct OpenedBody {
     /// `true` when there was nothing to open.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub already: bool,
+    /// `true` when the opened resource is that of a job, which can now run again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub job: bool,
     /// The cluster's revision after the request took effect.
     pub revision: u64,
 }

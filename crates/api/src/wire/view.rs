@@ -86,10 +86,14 @@ pub struct ListedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub closure: Option<Box<ClosureBody>>,
-    /// How long a resource that nobody holds still gets no new lease, because of a lock-delay or a release with `closeMs`, in ms.
+    /// How long a resource that nobody holds still gets no new lease, because of a lock-delay or because it is `done`, in ms.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub lock_delay_ms: Option<u64>,
+    /// `true` when it is a job's success or a release with `closeMs` that keeps the resource closed for `lockDelayMs`. The
+    /// native protocol doesn't have this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub done: bool,
     /// How many requests wait for it.
     pub queue_length: u64,
     /// In a list of a federation: the name of its cell.

@@ -76,7 +76,7 @@ impl HttpCall {
 
     /// Whether it is about locks, so that every node of every cell gives the same answer.
     pub(crate) fn is_about_locks(&self) -> bool {
-        self.path.starts_with("/locks")
+        self.path.starts_with("/locks") || self.path.starts_with("/jobs")
     }
 
     /// Whether it changes nothing.

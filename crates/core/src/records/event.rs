@@ -4,6 +4,7 @@
 
 use crate::records::cell::{CellEvent, CellStep, Shard};
 use crate::records::closure::ClosureView;
+use crate::records::job::RunOutcome;
 use crate::records::key::record::KeyRecord;
 use crate::records::key::{KeyEvent, KeySelection, KeyView};
 use crate::records::request_key::RequestKey;
@@ -128,7 +129,7 @@ pub enum ResourceChange {
         /// How long the resource stays closed from now, in ms.
         closed_ms: Option<u64>,
         /// How it has ended, if it was the run of a job.
-        run: Option<crate::records::job::RunOutcome>,
+        run: Option<RunOutcome>,
     },
     /// The lease expired.
     Expired {
@@ -165,6 +166,12 @@ pub enum ResourceChange {
 }
 
 impl ResourceChange {
+    /// What a release says about a job. One with a closing time counts as a success, as it does for the job's starts.
+    pub fn run_outcome(&self) -> Option<RunOutcome> {
+        let Self::Released { run, closed_ms, .. } = self else { return None };
+        run.or(closed_ms.map(|_| RunOutcome::Done))
+    }
+
     /// The token of the lease or the key that it is about; a waiter has none.
     pub fn token(&self) -> Option<FencingToken> {
         match self {

@@ -31,6 +31,8 @@ pub struct ResourceStatus {
     pub permits_used: u64,
     /// While nobody holds the resource: the time in ms until it reopens, if an ended lease keeps it closed.
     pub lock_delay_ms: Option<u64>,
+    /// Whether only releases keep it closed for that time, as a job's success does.
+    pub is_done: bool,
     /// The first closure that covers it.
     pub closure: Option<ClosureView>,
     /// How many requests wait.
@@ -234,6 +236,7 @@ impl View<'_> {
         let holder = holdings.iter().find_map(|holding| self.held_view(holding));
         ResourceStatus {
             lock_delay_ms: holder.is_none().then(|| holdings.last_end().ms_since(self.now())),
+            is_done: holdings.iter().all(Holding::is_released),
             holder,
             holder_count: holdings.lease_count(),
             permits_used: holdings.permits_used(),

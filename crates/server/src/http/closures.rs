@@ -52,7 +52,7 @@ pub(super) async fn delete_closure(context: HandlerContext, from: CallSource, ur
     ok(context.service.open_closure(id, &from).await)
 }
 
-/// Open a resource that is closed because it was released with `closeMs`. A lock-delay or a closure stays in force.
+/// Open a resource that is `done`, and let its job run again. A lock-delay or a closure stays in force.
 #[cfg_attr(test, utoipa::path(
     post, path = "/locks/{resource}/open", tag = "closures",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),

@@ -17,6 +17,7 @@ use kunci_types::ResourceScope;
 pub(super) async fn metrics(State(shared): State<HttpConnections>, from: CallSource) -> Answer {
     if let Some(service) = shared.service.get() {
         service.admit_here(&from, CallKind::ReadMetrics, ResourceScope::everything())?;
+        service.count_jobs().await;
     }
     Ok(([(CONTENT_TYPE, metrics::CONTENT_TYPE)], shared.metrics()).into_response())
 }

@@ -5,7 +5,7 @@ use super::history::of_this_cluster;
 use super::measured::measured_to_leader;
 use super::replication::of_this_mode;
 use super::{
-    access, acquire, audit, backup, cells, closures, cluster, dashboard, events, health, import, init,
+    access, acquire, audit, backup, cells, closures, cluster, dashboard, events, health, import, init, jobs,
     leases, locks, metrics, openapi, policy, sessions, terraform,
 };
 use crate::http_format::query::parameters;
@@ -55,6 +55,7 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/locks/{resource}/transfer", asked(post(locks::transfer_lease)))
         .route("/locks/{resource}/open", asked(post(closures::open_resource)))
         .route("/acquire", post(acquire::acquire_several).route_layer(waiting.clone()))
+        .route("/jobs/{resource}", asked(get(jobs::job).delete(jobs::remove_job)))
         .route("/closures", asked(get(closures::closures)))
         .route("/closures/{id}", asked(put(closures::put_closure).delete(closures::delete_closure)))
         .route("/leases/renew", post(leases::renew_many).route_layer(large.clone()))
@@ -94,6 +95,7 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route_layer(from_fn_with_state(shared.clone(), without_parameters))
         .route("/locks", asked(get(locks::list)))
         .route("/locks/{resource}/history", asked(get(locks::history)))
+        .route("/jobs", asked(get(jobs::jobs)))
         .route("/sessions", asked(get(sessions::sessions)))
         .route("/sessions/{sessionId}", asked(get(sessions::session_status)))
         .route("/hot", asked(get(locks::hot)))

@@ -3,6 +3,7 @@
 mod cells;
 mod connections;
 mod disk;
+mod jobs;
 mod leadership;
 mod locks;
 mod log;
@@ -13,11 +14,12 @@ mod time;
 use super::row::Section;
 
 /// All of them, in the order in which they are shown.
-pub(super) const ALL: [Section; 9] = [
+pub(super) const ALL: [Section; 10] = [
     node::SECTION,
     requests::SECTION,
     connections::SECTION,
     locks::SECTION,
+    jobs::SECTION,
     leadership::SECTION,
     log::SECTION,
     disk::SECTION,

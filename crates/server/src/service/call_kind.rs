@@ -36,7 +36,7 @@ pub(crate) enum CallKind {
     Events,
     ForceRelease,
     Close,
-    /// End a closure, or open a resource that a release has kept closed.
+    /// End a closure, open a resource that a release has kept closed, or remove a job's record.
     Open,
     ListClosures,
     SearchAudit,

@@ -55,7 +55,12 @@ impl Service {
         let find = |table: &View<'_>| table.closures().into_iter().find(|closure| closure.id == id);
         let found = self.read(&admitted, find).await?;
         let Some(closure) = found.value else {
-            return Ok(stamped(&found, |revision| OpenedBody { opened: true, already: true, revision }));
+            return Ok(stamped(&found, |revision| OpenedBody {
+                opened: true,
+                already: true,
+                job: false,
+                revision,
+            }));
         };
         if let Err(mut refused) = self.admit_also(&mut admitted, CallKind::Open, closure.scope.clone()).await
         {
@@ -73,7 +78,7 @@ impl Service {
         self.open(OpenResources::Closure { id, scope: closure.scope }, &admitted).await
     }
 
-    /// Opens a resource that its last holders asked to keep closed when they released it.
+    /// Opens a resource that its last holders asked to keep closed when they released it, and lets its job run again.
     ///
     /// # Errors
     /// When the access rules don't allow it, or the node can't commit the command.
@@ -83,14 +88,18 @@ impl Service {
         from: &CallSource,
     ) -> Outcome<OpenedBody> {
         let admitted = self.admit_for(from, CallKind::Open, &resource).await?;
-        self.open(OpenResources::Resource(resource), &admitted).await
+        let is_job = |table: &View<'_>| table.status(&resource).is_done || table.job(&resource, 0).is_some();
+        let is_job = self.replica.local_view(|table| is_job(&table.view())).value;
+        let mut opened = self.open(OpenResources::Resource(resource), &admitted).await?;
+        opened.body.job = is_job && !opened.body.already;
+        Ok(opened)
     }
 
     async fn open(&self, open: OpenResources, admitted: &AdmittedCall) -> Outcome<OpenedBody> {
         let answered = self.propose(Command::Open(open), admitted).await?;
         let Reply::Open(reply) = answered.value else { return Err(self.astray(&answered)) };
         let already = reply == OpenReply::NotClosed;
-        Ok(stamped(&answered, |revision| OpenedBody { opened: true, already, revision }))
+        Ok(stamped(&answered, |revision| OpenedBody { opened: true, already, job: false, revision }))
     }
 
     /// The closures that close something which the caller may read.

@@ -19,6 +19,7 @@ pub(super) fn listed(ListedResource { resource, status }: ListedResource) -> Lis
         resource: resource.to_string(),
         closure: status.closure.as_ref().map(closure_body).map(Box::new),
         lock_delay_ms: status.lock_delay_ms,
+        done: status.is_done,
         queue_length: status.queue_length,
         ..ListedBody::default()
     };
@@ -132,10 +133,10 @@ fn change_body(change: &ResourceChange, body: EventBody) -> EventBody {
             (token, EventBody { fence_epoch, ttl_ms: Some(*ttl_ms), ..body })
         }
         ResourceChange::Changed { token, ttl_ms } => (token, EventBody { ttl_ms: Some(*ttl_ms), ..body }),
-        ResourceChange::Released { token, closed_ms, run } => (
-            token,
-            EventBody { closed_ms: *closed_ms, reason: run.map(|run| run.as_str().to_owned()), ..body },
-        ),
+        ResourceChange::Released { token, closed_ms, .. } => {
+            let reason = change.run_outcome().map(|run| run.as_str().to_owned());
+            (token, EventBody { closed_ms: *closed_ms, reason, ..body })
+        }
         ResourceChange::Expired { token, is_at_hold_limit } => {
             (token, EventBody { reason: is_at_hold_limit.then(|| REASON_HOLD_LIMIT.to_owned()), ..body })
         }

@@ -37,7 +37,15 @@ async fn the_lists_of_one_cell_fail_while_it_has_sealed_some_of_their_names() {
     seal(&root, "jobs").await;
     let list = async |path| with_header(&root, "kunci-cell: root", "GET", path, Value::Null).await;
 
-    for path in ["/locks", "/locks?prefix=jobs%2F", "/hot", "/expiring", "/sessions?resource=jobs%2Fa"] {
+    for path in [
+        "/locks",
+        "/locks?prefix=jobs%2F",
+        "/hot",
+        "/expiring",
+        "/sessions?resource=jobs%2Fa",
+        "/jobs",
+        "/jobs/jobs%2Fa",
+    ] {
         let answer = list(path).await;
         assert!(answer.is(409, "not_ready") && answer.body["reason"] == "moving", "{path}: {}", answer.text);
     }

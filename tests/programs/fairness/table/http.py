@@ -4,7 +4,7 @@ import json
 import re
 from dataclasses import replace
 
-from rows import KIB, Data, Filling, Row, Step, longest, names
+from rows import KIB, RANGE_NAMES, Data, Filling, Row, Step, longest, names
 from table import native
 from table.native import BUSY, DOOMED_SECRET, FULL_QUEUE, HELD, HISTORY, LEASE, LEASES, NEW_SECRET, OWNER, SECRET, SESSION, SHARED
 
@@ -62,6 +62,8 @@ RENEWED = [f"A {name} 3600 try" for name in names("renewed/<filled>", 9999, 50)]
 RENEWABLE = Filling([native.line(RENEWED, native.GRANT, '{{"resource":"{}","leaseId":"{}"}},')], is_used_up=True)
 RENEWALS = f'{{"leases":[<collected>{{"resource":"{HELD}","leaseId":"<lease>"}}]}}'
 EXPIRING = Filling([native.line([f"A {name} 30 try {native.LABELS}" for name in names("expiring/", 1000)], "A A")])
+JOB_STARTS = [f"A {name} 3600 try owner={OWNER} every=86400" for name in names("jobs/<unique>", 1024)]
+JOBS = Filling([native.line(JOB_STARTS, native.GRANT, "R {} {} done=true\n"), native.RELEASE], RANGE_NAMES // 1024)
 CLOSURES = Filling([put_closure("<unique>")], 55)
 WATCH = events("prefix=new", "200", 1)
 AUDIT_END = http("GET /audit/scan", expect='200 .*"next":"(?P<end>[^"]+)"')
@@ -100,6 +102,13 @@ LOCKS = [
     Row(ACQUIRE, lock("force-release", f'{{"fencingToken":<granted>,"reason":"{REASON}"}}')),
     Row(ACQUIRE, lock("release", {**PROOF, "closeMs": 3_600_000}), lock("open", expect='200 {"opened":true,"revision')),
     Row(
+        lock("acquire", {**ASKED, "everyMs": 86_400_000}, expect=GRANTED),
+        lock("release", {**PROOF, "done": True}),
+        http("GET /jobs/{resource}", of=NEW, expect='200 .*"state":"done"'),
+        http("DELETE /jobs/{resource}", of=NEW, expect='200 {"removed":true,"revision'),
+        needs=[JOBS],
+    ),
+    Row(
         lock("ended", PROOF, "ended<own>", '409 .*"lease_ended"').pipelined(DEPTH),
         setup=[lock("acquire", ASKED, "ended<own>", GRANTED), lock("release", PROOF, "ended<own>")],
     ),
@@ -127,10 +136,12 @@ LOCKS = [
 
 READS = [
     *(Row(http(f"GET {path}").pipelined(DEPTH)) for path in PLAIN.split()),
-    Row(http("GET /metrics", size=10_000).pipelined(DEPTH), needs=[LEASES, native.QUEUES], costly=True),
+    Row(http("GET /metrics", size=10_000).pipelined(DEPTH), needs=[LEASES, native.QUEUES, JOBS], costly=True),
     Row(http("GET /locks/{resource}", of=SHARED, size=100_000), needs=[FULL_QUEUE]),
     Row(http("GET /locks/{resource}/queue", of=SHARED, size=200_000), needs=[FULL_QUEUE]),
     Row(http("GET /locks", query="prefix=leases&limit=1000", size=1 << 20), needs=[LEASES], costly=True),
+    Row(http("GET /jobs", query="prefix=jobs&limit=1000", size=500_000), note="a full page", needs=[JOBS]),
+    Row(http("GET /jobs", query="attention=true", expect=r'200 {"jobs":\[\]'), note="no match", needs=[JOBS], costly=True),
     Row(http("GET /hot", query="limit=1000", size=1 << 20), needs=[native.QUEUES]),
     Row(http("GET /expiring", query="limit=1000", size=150_000), needs=[LEASES, EXPIRING]),
     Row(http("GET /sessions", query="limit=1000", size=200_000), needs=[native.SESSIONS]),

@@ -6,6 +6,7 @@ use crate::audit::outcome::Action;
 use kunci_api::wire::{AUDIT_CELLS_CHANGED, REASON_HOLD_LIMIT};
 use kunci_core::cell::{CellEvent, CellStep};
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
+use kunci_core::job::RunOutcome;
 use kunci_types::{AuditKind, ClosureId, FencingToken, LockMode, Origin, Permits, ResourceScope, WaitEnd};
 
 impl EntryContext<'_> {
@@ -119,11 +120,9 @@ fn details(line: &mut AuditLine<'_>, change: &ResourceChange, mode: LockMode) {
             line.number_if("fenceEpoch", (!mode.is_exclusive()).then_some(fence_epoch.get()));
             line.number("ttlMs", *ttl_ms);
         }
-        ResourceChange::Released { closed_ms, run, .. } => {
+        ResourceChange::Released { closed_ms, .. } => {
             line.number_if("closedMs", *closed_ms);
-            if let Some(run) = run {
-                line.text("reason", run.as_str());
-            }
+            line.text_if("reason", change.run_outcome().map(RunOutcome::as_str));
         }
         ResourceChange::Expired { is_at_hold_limit: true, .. } => line.text("reason", REASON_HOLD_LIMIT),
         ResourceChange::Forced { reason, .. } => line.text("reason", reason.as_str()),

@@ -64,7 +64,7 @@ async fn modes_transfers_and_closures_are_recorded_and_found() {
         json!({"kind": "granted", "owner": "next", "leaseFingerprint": fingerprint(&lease(4))}),
         json!({"kind": "closed", "closure": "c", "prefix": "db/", "closedMs": 5, "reason": "why"}),
         json!({"kind": "denied", "action": "transfer", "outcome": "closed"}),
-        json!({"kind": "released", "closedMs": 5}),
+        json!({"kind": "released", "closedMs": 5, "reason": "done"}),
         json!({"kind": "opened", "resource": "db/pool", "closure": null, "address": "10.0.0.1:7"}),
         json!({"kind": "opened", "closure": "c", "address": null}),
     ];

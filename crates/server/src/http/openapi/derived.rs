@@ -2,8 +2,8 @@
 
 use super::{openapi_json, shapes};
 use crate::http::{
-    access, acquire, audit, backup, cells, closures, cluster, events, health, import, init, leases, locks,
-    metrics, openapi, policy, sessions,
+    access, acquire, audit, backup, cells, closures, cluster, events, health, import, init, jobs, leases,
+    locks, metrics, openapi, policy, sessions,
 };
 use utoipa::OpenApi;
 
@@ -29,6 +29,9 @@ use utoipa::OpenApi;
         locks::list,
         locks::hot,
         locks::expiring,
+        jobs::jobs,
+        jobs::job,
+        jobs::remove_job,
         closures::closures,
         closures::put_closure,
         closures::delete_closure,

@@ -291,6 +291,7 @@ fn shape(name: &str, schema: &mut Value) {
         "revision" | "policyRevision" | "replaces" | "after" | "Last-Event-ID" if !is_text => {
             json!({ "maximum": NUMBER_MAX })
         }
+        "dueInMs" => json!({ "minimum": i64::MIN, "maximum": i64::MAX }),
         "tokenFloor" => json!({ "maximum": Revision::FLOOR_MAX.get() }),
         "limit" if !is_text => json!({ "minimum": 1, "maximum": 1_000 }),
         _ => json!({}),

@@ -99,7 +99,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_state_bytes",
         &[],
-        "Size of the leases, lock-delays, waiters, keys and remembered requests, as counted for the policy's `stateBytesMax`.",
+        "Size of the leases, lock-delays, waiters, keys, jobs and remembered requests, as counted for the policy's `stateBytesMax`.",
         |from, out| from.member.iter().for_each(|member| out.one(member.service.state_bytes())),
     ),
     Row::gauge(

@@ -86,8 +86,11 @@ pub(super) fn agree_on_owners(answers: &[CellAnswer]) -> bool {
 
 /// Each cell has sent its first items, so the first of all of them are the federation's.
 fn one_page(call: &CellCall, order: PageOrder, answers: &mut [CellAnswer]) -> Value {
-    let (field, id) =
-        if order == PageOrder::Sessions { ("sessions", "sessionId") } else { ("locks", "resource") };
+    let (field, id) = match order {
+        PageOrder::Sessions => ("sessions", "sessionId"),
+        PageOrder::Jobs => ("jobs", "resource"),
+        PageOrder::Names | PageOrder::LongestQueue | PageOrder::NextEnd => ("locks", "resource"),
+    };
     let mut items = Vec::new();
     for answer in answers.iter_mut() {
         for mut item in answer.take_list(field).into_iter().filter(Value::is_object) {
@@ -96,7 +99,7 @@ fn one_page(call: &CellCall, order: PageOrder, answers: &mut [CellAnswer]) -> Va
         }
     }
     let rank = |item: &Value| match order {
-        PageOrder::Names | PageOrder::Sessions => (Reverse(None), None),
+        PageOrder::Names | PageOrder::Sessions | PageOrder::Jobs => (Reverse(None), None),
         PageOrder::LongestQueue => (Reverse(item["queueLength"].as_u64()), None),
         PageOrder::NextEnd => (Reverse(None), item["remainingMs"].as_u64().or(item["lockDelayMs"].as_u64())),
     };
@@ -105,8 +108,9 @@ fn one_page(call: &CellCall, order: PageOrder, answers: &mut [CellAnswer]) -> Va
     let has_more = items.len() > limit || answers.iter().any(|answer| answer.json["next"].is_string());
     items.truncate(limit);
     let mut json = json!({ "revision": lowest_revision(answers) });
-    if let Some(last) =
-        items.last().filter(|_| has_more && matches!(order, PageOrder::Names | PageOrder::Sessions))
+    if let Some(last) = items
+        .last()
+        .filter(|_| has_more && matches!(order, PageOrder::Names | PageOrder::Sessions | PageOrder::Jobs))
     {
         json["next"] = last[id].clone();
     }

@@ -57,6 +57,7 @@ pub(super) enum PageOrder {
     LongestQueue,
     NextEnd,
     Sessions,
+    Jobs,
 }
 
 impl CellPlan {
@@ -77,6 +78,8 @@ impl CellPlan {
             "/leases/renew" => Self::Renewals,
             "/events" => Self::Events(query("prefix").unwrap_or_default()),
             "/locks" => Self::Page(query("prefix").unwrap_or_default(), PageOrder::Names),
+            "/jobs" => Self::Page(query("prefix").unwrap_or_default(), PageOrder::Jobs),
+            "/jobs/{resource}" => owner(&segment()?)?,
             "/hot" => Self::Page(String::new(), PageOrder::LongestQueue),
             "/expiring" => Self::Page(String::new(), PageOrder::NextEnd),
             "/sessions" if is_read => {

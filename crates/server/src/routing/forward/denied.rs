@@ -31,7 +31,7 @@ pub(super) fn of_call(method: &Method, path: &str, body: &[u8]) -> Option<Denied
         ("locks", Some("transfer")) => Action::Transfer,
         ("locks", Some("open")) => Action::Open,
         ("closures", None) if *method == Method::PUT => Action::Close,
-        ("closures", None) if *method == Method::DELETE => Action::Open,
+        ("closures" | "jobs", None) if *method == Method::DELETE => Action::Open,
         ("locks", None) if *method == Method::DELETE => Action::Release,
         ("leases", None) | ("sessions", Some("keep")) => Action::Renew,
         ("sessions", None) if *method == Method::POST => Action::Acquire,
@@ -45,7 +45,7 @@ pub(super) fn of_call(method: &Method, path: &str, body: &[u8]) -> Option<Denied
         },
         _ => return None,
     };
-    let resource = second.filter(|_| matches!(first, "locks" | "terraform"));
+    let resource = second.filter(|_| matches!(first, "locks" | "jobs" | "terraform"));
     let resource = resource.and_then(|segment| decode("resource", segment).ok());
     let named: DeniedNames = parse(body).unwrap_or_default();
     // Of several resources, only the first is recorded.
@@ -77,6 +77,8 @@ mod tests {
         let several = of_call(&Method::POST, "/acquire", br#"{"resources":["b","a"]}"#).unwrap();
         assert_eq!((several.action, several.resource.unwrap().as_str()), (Action::Acquire, "a"));
         assert_eq!(of_call(&Method::DELETE, "/closures/c", b"").unwrap().action, Action::Open);
+        let removal = of_call(&Method::DELETE, "/jobs/a", b"").unwrap();
+        assert_eq!((removal.action, removal.resource.unwrap().as_str()), (Action::Open, "a"));
         for (path, action) in [
             ("/sessions", Action::Acquire),
             ("/sessions/7/keep", Action::Renew),

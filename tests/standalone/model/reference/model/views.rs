@@ -54,6 +54,9 @@ impl Reference {
             holder_count: holders.len() as u64,
             permits_used: self.permits_used(resource),
             lock_delay_ms: self.delay_left(resource).filter(|_| holders.is_empty()),
+            is_done: holders.is_empty()
+                && self.delay_left(resource).is_some()
+                && self.delays_of(resource).all(|delay| delay.by_release),
             closure: self.closure_over(resource),
             queue_length: self.queue_length(resource),
         }
