@@ -270,3 +270,58 @@ tests:
             exp_annotations:
               summary: "kunci had two leaders at once: locks may have had two holders"
               runbook: docs/on-call.md#kuncitwoleaders
+
+  - name: a job stays failed through a change of leader, and another fails in every run
+    interval: 10s
+    input_series:
+      - { series: 'kunci_leads{job="kunci", instance="a"}', values: "1x5 stale" }
+      - { series: 'kunci_leads{job="kunci", instance="b"}', values: "0x6 1x20" }
+      - { series: 'kunci_jobs{job="kunci", instance="a", state="failed"}', values: "0 1x4 stale" }
+      - { series: 'kunci_jobs{job="kunci", instance="b", state="failed"}', values: "0 1x13 0x12" }
+      - { series: 'kunci_leads{job="kunci-other", instance="a"}', values: "1x26" }
+      - { series: 'kunci_jobs{job="kunci-other", instance="a", state="failed"}', values: "0 1 1 0 1 1 0 1 1 0 1 1 0 1 0x12" }
+    alert_rule_test:
+      - { alertname: KunciJobNeedsAttention, eval_time: 129s, exp_alerts: [] }
+      - alertname: KunciJobNeedsAttention
+        eval_time: 130s
+        exp_alerts:
+          - exp_labels: { job: kunci, state: failed, severity: warning }
+            exp_annotations:
+              summary: "1 of the jobs at kunci need attention: failed"
+              runbook: docs/on-call.md#kuncijobneedsattention
+          - exp_labels: { job: kunci-other, state: failed, severity: warning }
+            exp_annotations:
+              summary: "1 of the jobs at kunci-other need attention: failed"
+              runbook: docs/on-call.md#kuncijobneedsattention
+      - { alertname: KunciJobNeedsAttention, eval_time: 205s, exp_alerts: [] }
+
+  - name: jobs hang and are overdue; a short failure and the count of a node that is cut off raise nothing
+    interval: 10s
+    input_series:
+      - { series: 'kunci_leads{job="kunci", instance="a"}', values: "1x13" }
+      - { series: 'kunci_leads{job="kunci", instance="b"}', values: "0x13" }
+      - { series: 'kunci_jobs{job="kunci", instance="a", state="done"}', values: "50x13" }
+      - { series: 'kunci_jobs{job="kunci", instance="a", state="failed"}', values: "1x3 0x9" }
+      - { series: 'kunci_jobs{job="kunci", instance="a", state="hanging"}', values: "1x13" }
+      - { series: 'kunci_jobs{job="kunci", instance="a", state="overdue"}', values: "2x13" }
+      - { series: 'kunci_jobs{job="kunci", instance="b", state="overdue"}', values: "52x13" }
+    alert_rule_test:
+      - alertname: KunciJobNeedsAttention
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { job: kunci, state: hanging, severity: warning }
+            exp_annotations:
+              summary: "1 of the jobs at kunci need attention: hanging"
+              runbook: docs/on-call.md#kuncijobneedsattention
+          - exp_labels: { job: kunci, state: overdue, severity: warning }
+            exp_annotations:
+              summary: "2 of the jobs at kunci need attention: overdue"
+              runbook: docs/on-call.md#kuncijobneedsattention
+
+  - name: the standbys of many jobs are no growing queue
+    interval: 1s
+    input_series:
+      - { series: 'kunci_waiters{job="kunci", instance="a"}', values: "5+100x20" }
+      - { series: 'kunci_job_standbys{job="kunci", instance="a"}', values: "0+100x20" }
+    alert_rule_test:
+      - { alertname: KunciQueueGrowing, eval_time: 20s, exp_alerts: [] }

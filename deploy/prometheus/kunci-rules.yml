@@ -88,13 +88,31 @@ groups:
           runbook: docs/on-call.md#kuncileasesexpiring
 
       - alert: KunciQueueGrowing
-        expr: max by (job) (kunci_waiters) > 100 and max by (job) (delta(kunci_waiters[30s])) > 20
+        # The standbys of jobs all come at once, and that is no fault.
+        expr: |
+          max by (job) (kunci_waiters) > 100 and max by (job) (delta(kunci_waiters[30s])) > 20
+          unless max by (job) (kunci_waiters - kunci_job_standbys) <= 100
         for: 1s
         labels:
           severity: warning
         annotations:
           summary: "{{ $value | humanize }} requests wait at {{ $labels.job }}: they come faster than locks are released"
           runbook: docs/on-call.md#kunciqueuegrowing
+
+      - alert: KunciJobNeedsAttention
+        # Only a leader counts, because a node that is cut off sees no starts. The ranges bridge a change of leader, and the
+        # short runs of a job that fails again and again.
+        expr: |
+          max by (job, state) (
+            max_over_time(kunci_jobs{state=~"failed|hanging|overdue"}[1m])
+            and on (job, instance) max_over_time(kunci_leads[1m]) == 1
+          ) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} of the jobs at {{ $labels.job }} need attention: {{ $labels.state }}"
+          runbook: docs/on-call.md#kuncijobneedsattention
 
       - alert: KunciFsyncSlow
         expr: |

@@ -23,6 +23,7 @@ use crate::commands::fence::FenceArgs;
 use crate::commands::force_release::ForceReleaseArgs;
 use crate::commands::history::HistoryArgs;
 use crate::commands::import::ImportArgs;
+use crate::commands::jobs::JobsArgs;
 use crate::commands::login::{LoginArgs, LogoutArgs, WhoAmIArgs};
 use crate::commands::ls::LsArgs;
 use crate::commands::man::ManArgs;
@@ -136,6 +137,8 @@ pub(crate) enum Command {
     /// Show who waits for a resource, in order.
     #[command(after_help = CODES)]
     Queue(QueueArgs),
+    /// List jobs with their last success, last failure and next due time.
+    Jobs(JobsArgs),
     /// List the sessions of clients, show the locks of one, or end one.
     Sessions(SessionsArgs),
     /// Show the past events of a resource.
@@ -160,7 +163,7 @@ pub(crate) enum Command {
     ForceRelease(ForceReleaseArgs),
     /// Block new grants of a resource or prefix, for maintenance.
     Close(CloseArgs),
-    /// Allow grants of a closed resource or prefix again.
+    /// Allow grants of a closed resource or prefix again, or let a job run again.
     Open(OpenArgs),
     /// List the maintenance blocks (closures) made by `kunci close`.
     Closures(ClosuresArgs),
@@ -263,6 +266,7 @@ impl Command {
             Self::Audit(args) => args.form(),
             Self::Apply(args) => args.ask.form(),
             Self::Export(_) => Form::Human,
+            Self::Jobs(args) => args.form(),
             Self::Sessions(args) => args.form(),
             Self::Repair(RepairArgs { json: true, .. })
             | Self::Top(TopArgs { json: true, .. })

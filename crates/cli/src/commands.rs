@@ -20,6 +20,7 @@ pub(crate) mod fence;
 pub(crate) mod force_release;
 pub(crate) mod history;
 pub(crate) mod import;
+pub(crate) mod jobs;
 pub(crate) mod login;
 pub(crate) mod ls;
 pub(crate) mod man;

@@ -99,6 +99,7 @@ async fn talk(command: Command, output: &Output) -> Result<Exit, Failure> {
         Command::Status(args) => commands::status::run(&args, output).await,
         Command::Ls(args) => commands::ls::run(&args, output).await,
         Command::Queue(args) => commands::queue::run(&args, output).await,
+        Command::Jobs(args) => commands::jobs::run(&args, output).await,
         Command::Sessions(args) => commands::sessions::run(&args, output).await,
         Command::Watch(args) => commands::watch::run(&args, output).await,
         Command::History(args) => commands::history::run(&args, output).await,

@@ -13,7 +13,10 @@ pub(crate) const GROUPS: [(&str, &[&str]); 7] = [
         "Commands for locks",
         &["exec", "guard", "elect", "acquire", "renew", "release", "transfer", "cancel", "fence"],
     ),
-    ("Commands for inspection", &["status", "ls", "queue", "sessions", "history", "watch", "top", "audit"]),
+    (
+        "Commands for inspection",
+        &["status", "ls", "queue", "jobs", "sessions", "history", "watch", "top", "audit"],
+    ),
     ("Commands for operators", &["force-release", "close", "open", "closures", "policy", "doctor"]),
     (
         "Commands for nodes and clusters",

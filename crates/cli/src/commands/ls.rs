@@ -55,13 +55,14 @@ fn human_form(body: &ListBody) -> String {
                     .or(kinds::key(lock.key)),
             ),
             or_dash(lock.holder_count),
-            or_dash(lock.lock_delay_ms.map(human)),
+            or_dash(lock.lock_delay_ms.filter(|_| lock.done).map(|ms| format!("done for {}", human(ms)))),
+            or_dash(lock.lock_delay_ms.filter(|_| !lock.done).map(human)),
             or_dash(lock.closure.as_ref().map(|closure| quoted(&closure.reason))),
         ]
     };
     table_with_extras(
         &["RESOURCE", "HOLDER", "TOKEN", "ENDS IN", "WAITING"],
-        &["CELL", "MODE", "HOLDERS", "DELAY", "CLOSED"],
+        &["CELL", "MODE", "HOLDERS", "JOB", "DELAY", "CLOSED"],
         &body.locks.iter().map(row).collect::<Vec<_>>(),
     )
 }

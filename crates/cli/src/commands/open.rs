@@ -23,9 +23,9 @@ The command ends the closures of exactly this resource or prefix, and lists othe
 still overlap it. For example, opening orders/42 doesn't end a closure of the prefix orders/. You
 need the right `force`.
 
-Opening a single resource also ends the rest of its --at-least. The command never ends a
-lock-delay, because the old holder may still write. It lists the resources that a delay keeps
-closed.
+Opening a single resource also lets its job run again, if that is done or has used its attempts.
+The command never ends a lock-delay, because the old holder may still write. It lists the
+resources that are still done, or that a delay keeps closed.
 
 A restore or the loss of a cell closes names too. If the same names also have a maintenance block,
 the first call ends only the maintenance block, and a second call ends the other closure. The
@@ -33,7 +33,7 @@ exception is `open --all` outside a federation, which ends both at once.
 
   kunci open orders/ --prefix   after `kunci close orders/ --prefix`
   kunci open --all              after a restore; also opens the locks held in the backup
-  kunci open nightly-report     let a job run again before its --at-least is over";
+  kunci open nightly-report     let a job run again in this period";
 
 /// `kunci open`.
 #[derive(Debug, Args)]
@@ -58,6 +58,9 @@ struct OpenedJson {
     opened: bool,
     /// Whether there was nothing to end.
     already: bool,
+    /// Whether the resource is that of a job, which can now run again.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    job: bool,
     /// What `--all` has ended.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     ended: Vec<CellClosure>,
@@ -147,7 +150,7 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
             still_closed.push(closure);
         }
     }
-    let (mut already, mut unconfirmed_cells) = (true, Vec::new());
+    let (mut already, mut job, mut unconfirmed_cells) = (true, false, Vec::new());
     // A cell's own closures come first, since they can be ended while the root is down.
     for (cell, id) in ids.iter().filter_map(|(cell, id)| cell.as_ref().zip(Some(id))) {
         already &= calls.in_cell(cell).open(id).await?.body.already;
@@ -162,7 +165,7 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
         && !(spares_restores && DelayedNames::find(calls, scope).await.has_restored())
     {
         match calls.open_resource(resource).await {
-            Ok(opened) => already &= opened.already,
+            Ok(opened) => (already, job) = (already && opened.already, opened.job),
             Err(error) => not_done.push(as_not_done(error, already)?),
         }
     }
@@ -171,16 +174,13 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
     if is_all && !spares_restores {
         opened_resources = delayed.open_restored(calls).await?;
         already &= opened_resources.is_empty();
-        not_done.extend(
-            delayed
-                .not_listed
-                .iter()
-                .map(|why| format!("what was held in a backup couldn't be listed ({why})")),
-        );
+        let unlisted = |why| format!("what was held in a backup couldn't be listed ({why})");
+        not_done.extend(delayed.not_listed.iter().map(unlisted));
     }
     Ok(OpenedJson {
         opened: true,
         already,
+        job,
         ended,
         opened_resources,
         left,
@@ -197,7 +197,7 @@ fn as_not_done(error: Error, is_unchanged: bool) -> Result<String, Error> {
     if is_unchanged || Failure::from(error.clone()).exit != Exit::Unavailable {
         return Err(error);
     }
-    Ok(format!("the rest of an --at-least couldn't be ended ({error})"))
+    Ok(format!("a job that is done couldn't be opened ({error})"))
 }
 
 fn scope_of(closure: &ClosureBody) -> Option<ResourceScope> {
@@ -205,13 +205,14 @@ fn scope_of(closure: &ClosureBody) -> Option<ResourceScope> {
 }
 
 fn human_form(scope: &ResourceScope, body: &OpenedJson) -> String {
-    let done = format!("{scope}: {}", if body.already { "nothing to open" } else { "opened" });
+    let job = if body.job { "; the job can run again" } else { "" };
+    let done = format!("{scope}: {}{job}", if body.already { "nothing to open" } else { "opened" });
     let ended = body.ended.iter().map(CellClosure::name).chain(held_in_backup(&body.opened_resources));
     let done = ended.fold(done, |text, line| format!("{text}\n  ended {line}"));
     let again = if *scope == ResourceScope::everything() { "kunci open --all" } else { "kunci open" };
     let advice =
         format!("when no holder of the lost cluster can still be working, a second `{again}` ends that");
     let left = body.left.iter().map(|one| format!("{}: {advice}", one.line()));
-    let rest = left.chain(body.still_closed.iter().map(kinds::closure)).chain(body.delayed.lines(scope));
+    let rest = left.chain(body.still_closed.iter().map(kinds::closure)).chain(body.delayed.lines());
     rest.fold(done, |text, line| format!("{text}\n  but {line}"))
 }

@@ -55,8 +55,12 @@ fn human_form(resource: &str, body: &StatusBody) -> String {
     let waiting = ("waiting", Some(status.queue_length.to_string()));
     let closure = ("closure", status.closure.as_deref().map(kinds::closure));
     if !status.held {
-        let state =
-            if status.lock_delay_ms.is_some() || status.closure.is_some() { "closed" } else { "free" };
+        let is_closed = status.lock_delay_ms.is_some() || status.closure.is_some();
+        let state = match (status.done, is_closed) {
+            (true, _) => "done",
+            (false, true) => "closed",
+            (false, false) => "free",
+        };
         let opens_in = ("opens in", status.lock_delay_ms.map(human));
         return card(&format!("{resource} is {state}"), &[mode, opens_in, waiting, closure]);
     }

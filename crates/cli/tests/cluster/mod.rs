@@ -8,6 +8,7 @@ mod client_readme;
 mod data;
 mod dev;
 mod exec;
+mod job_views;
 mod kept;
 mod on_call;
 mod salvage;

@@ -26,7 +26,7 @@ fn each_kind_of_stuck_lock_is_recognised_and_cured() {
     stuck("a/1", "prefix a/ is closed");
     has(&site.follow(runbook, "kunci closures"), "a/");
     site.follow(runbook, "kunci open a/ --prefix");
-    stuck("once", "opens in");
+    stuck("once", "once is done");
     site.follow(runbook, "kunci open once");
 
     let mut waiter = site.spawn("kunci exec dead free --owner both -- true");
@@ -42,6 +42,31 @@ fn each_kind_of_stuck_lock_is_recognised_and_cured() {
     force("delayed");
     has(&site.done("kunci open delayed"), "a lock-delay can't be ended");
     stuck("delayed", "opens in");
+}
+
+#[test]
+fn each_job_that_needs_attention_is_named_and_cured() {
+    let site = Site::formed("jobs");
+    let runbook = runbook("KunciJobNeedsAttention");
+    let report = "kunci exec report --every 1d --attempts 1 --owner web-1 --";
+    site.fails(&format!("{report} false"));
+    site.done("kunci exec retired --every 1s -- true");
+    let mut hanging = site.spawn("kunci exec poll --every 1s -- sh -c 'echo holding; cat'");
+    hanging.until_said("holding");
+    let finding = site.fault("1 failed, 1 hanging, 1 overdue");
+    has(&site.follow(&finding, "kunci jobs --attention"), "HANGING");
+
+    has(&site.follow(runbook, "kunci jobs show report"), "web-1");
+    site.fails(&format!("{report} true"));
+    has(&site.follow(runbook, "kunci open report"), "the job can run again");
+    site.done(&format!("{report} true"));
+    site.follow(runbook, "kunci jobs remove retired");
+    hanging.signal("TERM");
+    hanging.finish();
+    site.done("kunci jobs remove poll");
+
+    site.until_cured("need attention");
+    has(&site.follow(&messages("../docs/on-call.md"), "kunci jobs"), " done ");
 }
 
 #[test]

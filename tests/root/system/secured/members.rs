@@ -129,7 +129,7 @@ fn a_backup_is_saved_and_restored_with_expect_data_and_other_ids() {
     site.advised(runbook("A lock is stuck"), "kunci open --all");
     let opened = site.follow(&restored, "kunci open --all");
     site.done("kunci acquire other --try; kunci acquire held --try");
-    has(&opened, "but done stays closed for");
+    has(&opened, "but done is done for another");
     site.fails("kunci acquire done --try");
     site.follow(&opened, "kunci open done; kunci acquire done --try");
 

@@ -136,8 +136,20 @@ pub(super) fn leases_expiring(cluster: &ObservedCluster) -> Option<String> {
 pub(super) fn queues_growing(cluster: &ObservedCluster) -> Option<String> {
     let (waiters, added) =
         (largest(cluster, "kunci_waiters")?, cluster.recent(|node| node.waiters_added).max()?);
-    (waiters > WAITERS_MAX && added > WAITERS_ADDED_MAX)
+    let standbys = largest(cluster, "kunci_job_standbys").unwrap_or_default();
+    (waiters - standbys > WAITERS_MAX && added > WAITERS_ADDED_MAX)
         .then(|| format!("{waiters} requests wait, {added} more than 30 s ago"))
+}
+
+/// Reports the leader's count, because a node that is cut off sees no starts.
+pub(super) fn jobs_need_attention(cluster: &ObservedCluster) -> Option<String> {
+    let leader = cluster.nodes.iter().find(|node| node.metric("kunci_leads") == Some(1.0))?;
+    let count = |state| {
+        let count = leader.metrics.sum("kunci_jobs", &[("state", state)]).filter(|count| *count > 0.0)?;
+        Some(format!("{count} {state}"))
+    };
+    let counts: Vec<_> = ["failed", "hanging", "overdue"].into_iter().filter_map(count).collect();
+    (!counts.is_empty()).then(|| format!("jobs need attention: {}", counts.join(", ")))
 }
 
 pub(super) fn apply_lag(cluster: &ObservedCluster) -> Vec<String> {

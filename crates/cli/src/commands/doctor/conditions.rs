@@ -311,8 +311,15 @@ const CONDITIONS: &[Condition] = &[
         kind: "queue_growing",
         severity: Alert("KunciQueueGrowing"),
         check: Cluster(cluster::queues_growing),
-        when: "More than 100 requests wait, and their number grew by more than 20 in 30 s.",
+        when: "More than 100 requests wait, not counting the standbys of jobs, and the queues grew by more than 20 in 30 s.",
         advice: "`kunci top` shows the longest queues, and their holders",
+    },
+    Condition {
+        kind: "jobs",
+        severity: Alert("KunciJobNeedsAttention"),
+        check: Cluster(cluster::jobs_need_attention),
+        when: "A job has failed, hangs or is overdue.",
+        advice: "`kunci jobs --attention` names them",
     },
     Condition {
         kind: "apply_lag",
@@ -379,7 +386,7 @@ const CONDITIONS: &[Condition] = &[
         kind: "hot_resource",
         severity: Risk,
         check: Many(cluster::hot_resources),
-        when: "At least 16 requests wait for one resource. The 5 longest queues are checked.",
+        when: "At least 16 requests wait for one resource that is no job. The 5 longest queues are checked.",
         advice: "see with `kunci status` whether its holder hangs; if not, lock smaller parts, or let readers share it",
     },
 ];

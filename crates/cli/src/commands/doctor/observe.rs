@@ -10,6 +10,7 @@ use kunci_api::wire::{
 use kunci_client::Error;
 use kunci_client::unstable::PageRequest;
 use kunci_client::unstable::wire::Calls;
+use kunci_types::ResourceName;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -33,7 +34,7 @@ pub(super) struct ObservedCluster {
     /// The leader's reasons if it has answered, since the asked node may be cut off or behind. The warnings are the asked node's.
     pub(super) verdict: VerdictBody,
     pub(super) nodes: Vec<ObservedNode>,
-    /// Some leases, and the longest queues; or why they can't be read.
+    /// Some leases, and the longest queues that are no jobs'; or why they can't be read.
     pub(super) locks: Result<[Vec<ListedBody>; 2], String>,
 }
 
@@ -169,7 +170,12 @@ async fn locks(calls: &Calls, depth: Depth) -> Result<[Vec<ListedBody>; 2], Erro
     }
     let page = PageRequest { limit: Some(LEASES_MAX), ..PageRequest::default() };
     let (leases, queues) = tokio::try_join!(calls.list(&page), calls.hot(QUEUES_MAX))?;
-    Ok([leases.locks, queues.locks])
+    // It is no risk that all hosts of a fleet stand by for a job.
+    let unless_job = async |lock: ListedBody| {
+        calls.job(&ResourceName::from_log(&lock.resource)).await.is_err().then_some(lock)
+    };
+    let queues = join_all(queues.locks.into_iter().map(unless_job)).await;
+    Ok([leases.locks, queues.into_iter().flatten().collect()])
 }
 
 fn unavailable(text: String) -> Failure {

@@ -1,4 +1,4 @@
-//! Finds the resources that stay closed after their last lease: by a lock-delay, an `--at-least` or a restore.
+//! Finds the resources that stay closed after their last lease: by a lock-delay, a job that is done or a restore.
 
 use crate::output::quoted;
 use crate::text::duration::human;
@@ -84,15 +84,17 @@ impl DelayedNames {
         Ok(names.iter().map(ResourceName::to_string).collect())
     }
 
-    pub(super) fn lines(&self, scope: &ResourceScope) -> Vec<String> {
-        let advice = match scope {
-            ResourceScope::Resource(_) => "a lock-delay can't be ended",
-            ResourceScope::Prefix(_) => "`kunci open RESOURCE` ends that, unless it is a lock-delay",
-        };
+    pub(super) fn lines(&self) -> Vec<String> {
         let line = |lock: &ListedBody| {
-            let advice = if is_closed_by_restore(lock) { AFTER_RESTORE } else { advice };
-            let left = human(lock.lock_delay_ms.unwrap_or_default());
-            format!("{} stays closed for {left} after its last lease: {advice}", quoted(&lock.resource))
+            let (name, left) = (quoted(&lock.resource), human(lock.lock_delay_ms.unwrap_or_default()));
+            if lock.done {
+                return format!(
+                    "{name} is done for another {left}: `kunci open RESOURCE` lets the job run again"
+                );
+            }
+            let advice =
+                if is_closed_by_restore(lock) { AFTER_RESTORE } else { "a lock-delay can't be ended" };
+            format!("{name} stays closed for {left} after its last lease: {advice}")
         };
         let mut lines: Vec<_> = self.still_delayed.iter().take(SHOWN_MAX).map(line).collect();
         if let Some(more @ 1..) = self.still_delayed.len().checked_sub(SHOWN_MAX) {

@@ -12,6 +12,7 @@ use serde::Serialize;
 #[serde(rename_all = "camelCase")]
 struct LockJson<'a> {
     closed: bool,
+    done: bool,
     fence_epoch: Option<u64>,
     fencing_token: Option<u64>,
     held_ms: Option<u64>,
@@ -106,6 +107,7 @@ pub(super) fn screen(model: &Model, now: Moment) -> impl Serialize {
             .into_iter()
             .map(|(lock, left)| LockJson {
                 closed: lock.closure.is_some(),
+                done: lock.done,
                 fence_epoch: lock.epoch,
                 fencing_token: lock.token,
                 held_ms: lock.held_ms,

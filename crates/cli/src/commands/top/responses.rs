@@ -82,6 +82,8 @@ pub(super) struct Lock {
     pub(super) held_ms: Option<u64>,
     /// The remaining lock-delay, in ms.
     pub(super) lock_delay_ms: Option<u64>,
+    /// Whether that delay is the time for which a job is done.
+    pub(super) done: bool,
     /// The holder's note.
     pub(super) metadata: Option<String>,
     /// How many waiters the queue has.
@@ -186,6 +188,7 @@ impl From<ListedBody> for Lock {
             ttl_ms: body.ttl_ms.filter(has_end),
             held_ms: body.held_ms,
             lock_delay_ms: body.lock_delay_ms,
+            done: body.done,
             metadata: cleaned(body.metadata.as_ref()),
             waiting: body.queue_length,
         }

@@ -69,6 +69,7 @@ pub(super) fn lock(lock: &Lock, left: Option<u64>) -> [String; 6] {
         (Some(0), _) => "now".to_owned(),
         (Some(left), _) => human(left / 100 * 100),
         (None, _) if lock.closure.is_some() => "closed".to_owned(),
+        (None, Some(delay)) if lock.done => format!("done {}", human(delay)),
         (None, Some(delay)) => format!("closed {}", human(delay)),
         (None, None) => NONE.to_owned(),
     };

@@ -26,6 +26,12 @@ kunci_disk_stuck 0
 kunci_disk_free_bytes 536870912
 kunci_disk_reserve_bytes 67108864
 kunci_waiters 101
+kunci_job_standbys 0
+kunci_leads 1
+kunci_jobs{state="done"} 7
+kunci_jobs{state="failed"} 0
+kunci_jobs{state="hanging"} 0
+kunci_jobs{state="overdue"} 0
 kunci_applied_index 1000
 kunci_apply_lag_entries 1000
 kunci_renewals_total{outcome="renewed"} 95
@@ -52,6 +58,9 @@ const FAULTS: &[(&str, &str, &str)] = &[
     (r#"Lost":10"#, r#"Lost":11"#, "11 of 200 renewals"),
     (r#"expiries":0"#, r#"expiries":1"#, "1 lease expired"),
     (r#"Added":20"#, r#"Added":21"#, "101 requests wait"),
+    (r#"failed"} 0"#, r#"failed"} 2"#, "jobs need attention: 2 failed"),
+    (r#"hanging"} 0"#, r#"hanging"} 1"#, "jobs need attention: 1 hanging"),
+    (r#"overdue"} 0"#, r#"overdue"} 1"#, "jobs need attention: 1 overdue"),
     (r#"Syncs":1"#, r#"Syncs":2"#, "2 of 100 syncs"),
     ("stuck 0", "stuck 1", "hasn't finished a sync"),
     ("58720256", "58720257", "full within four hours"),
@@ -94,6 +103,15 @@ fn both_commands_report_the_condition_of_every_alert_rule() {
         let reported: BTreeSet<_> =
             FAULTS.iter().filter_map(|fault| only_finding(*fault, depth).alert).collect();
         assert_eq!(reported, alerts, "each rule needs a row in CONDITIONS, and one in FAULTS");
+    }
+}
+
+#[test]
+fn neither_standbys_nor_the_jobs_of_a_follower_are_a_finding() {
+    let with_standbys = SOUND.replace(r#"Added":20"#, r#"Added":21"#).replace("standbys 0", "standbys 1");
+    let of_follower = SOUND.replace(r#"overdue"} 0"#, r#"overdue"} 1"#).replace("leads 1", "leads 0");
+    for text in [with_standbys, of_follower] {
+        assert!(findings(&observed(&text), Depth::Risks).is_empty(), "{text}");
     }
 }
 

@@ -29,6 +29,7 @@ pub(super) fn draw(frame: &mut Frame<'_>, area: Rect, model: &Model, theme: &The
             let state = match (words::holders(lock), lock.lock_delay_ms) {
                 (Some(holder), _) => format!("{name} is held by {holder}"),
                 (None, _) if lock.closure.is_some() => format!("{name} is closed"),
+                (None, Some(delay)) if lock.done => format!("{name} is done for {}", human(delay)),
                 (None, Some(delay)) => format!("{name} is closed for {}", human(delay)),
                 (None, None) => format!("{name} is free"),
             };
