@@ -214,6 +214,13 @@ impl Job {
         }
     }
 
+    /// Lets a release's closing time lengthen the time of a job without a period.
+    pub(crate) fn stay_done_for(&mut self, ms: u64) {
+        if self.schedule.at_least_ms().is_some_and(|own| ms > own) {
+            self.period = Period::first(self.period.began_ms, ms);
+        }
+    }
+
     /// The job in a table that has lost its later history, and with it the lease of its run.
     pub(crate) fn restored(&self, now: ClusterTime) -> Self {
         let mut job = self.clone();

@@ -180,7 +180,8 @@ impl LockTable {
     ) {
         let (now, token, terms) = (self.now(), holding.token, &holding.terms);
         let how = ending.name();
-        let run = self.end_run(holding, how, matches!(ending, LeaseEnding::Released(Some(_))));
+        let close_for = if let LeaseEnding::Released(close_for) = ending { close_for } else { None };
+        let run = self.end_run(holding, how, close_for);
         let delay = delay_after(holding, ending, run.and_then(|run| run.done_until), now);
         if matches!(ending, LeaseEnding::Expired | LeaseEnding::Forced(_)) {
             let closed_until = delay.as_ref().map_or(now, |delay| delay.until);

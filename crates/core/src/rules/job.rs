@@ -21,7 +21,7 @@ use crate::rules::wait::WaitFailure;
 use crate::state::table::LockTable;
 use alloc::vec::Vec;
 use core::slice;
-use kunci_types::{ClientNetwork, ClusterTime, FencingToken, ResourceName, ResourceScope};
+use kunci_types::{ClientNetwork, CloseFor, ClusterTime, FencingToken, ResourceName, ResourceScope};
 
 /// How long a record that is due to be forgotten stays, if its job has a run or a standby.
 const KEPT_IN_USE_MS: u64 = 3_600_000;
@@ -130,10 +130,19 @@ impl LockTable {
     }
 
     /// Records the end of a lease, if it is a run. It has succeeded if its release names a closing time.
-    pub(crate) fn end_run(&mut self, lease: &Holding, how: LeaseEnd, has_succeeded: bool) -> Option<RunEnd> {
+    pub(crate) fn end_run(
+        &mut self,
+        lease: &Holding,
+        how: LeaseEnd,
+        close_for: Option<CloseFor>,
+    ) -> Option<RunEnd> {
         let mut job = self.job_of(lease).filter(|_| how != LeaseEnd::Transferred)?;
-        let (now, outcome) = (self.now(), if has_succeeded { RunOutcome::Done } else { RunOutcome::Failed });
+        let (now, outcome) =
+            (self.now(), if close_for.is_some() { RunOutcome::Done } else { RunOutcome::Failed });
         job.end_run(outcome, how, now);
+        if let Some(close_for) = close_for {
+            job.stay_done_for(close_for.as_ms());
+        }
         let done_until =
             job.is_done.then(|| now.plus_ms(job.opens_at_ms().saturating_sub(job.time_of_day_ms(now))));
         self.store.put_job(job);

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use kunci_api::wire::{Code, Problem};
 use kunci_core::DecodeError;
+use kunci_core::LockTable;
 use kunci_core::cell::{
     CellCommand, CellNumber, ForceNotice, MigrationCommand, OutcomePage, RootSettings, ShardPart,
 };
@@ -18,6 +19,8 @@ pub(crate) enum CellQuestion {
     Settings,
     /// How many bytes of state the cell has room for.
     Room,
+    /// The cell's feature level. A node of 0.4.0 doesn't know this question.
+    Level,
     /// It has an [`OutcomePage`] to remember.
     Outcomes,
     /// It has a [`ShardPart`]. The answer says where the next one begins.
@@ -29,14 +32,23 @@ pub(crate) enum CellQuestion {
 }
 
 impl CellQuestion {
-    pub(crate) const ALL: [Self; 7] =
-        [Self::Report, Self::Settings, Self::Room, Self::Outcomes, Self::Part, Self::Granted, Self::Forced];
+    pub(crate) const ALL: [Self; 8] = [
+        Self::Report,
+        Self::Settings,
+        Self::Room,
+        Self::Level,
+        Self::Outcomes,
+        Self::Part,
+        Self::Granted,
+        Self::Forced,
+    ];
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Report => "report",
             Self::Settings => "settings",
             Self::Room => "room",
+            Self::Level => "level",
             Self::Outcomes => "outcomes",
             Self::Part => "part",
             Self::Granted => "granted",
@@ -122,6 +134,9 @@ impl Service {
                     .replica
                     .local_view(|table| table.policy().state_bytes_max.saturating_sub(table.state_bytes()));
                 room.value.to_be_bytes().into()
+            }
+            CellQuestion::Level => {
+                self.replica.local_view(LockTable::feature_level).value.get().to_be_bytes().into()
             }
             CellQuestion::Outcomes => {
                 self.commit_migration(MigrationCommand::Remember(readable(OutcomePage::decode(body))?))

@@ -4,11 +4,11 @@ use super::between::{CellQuestion, readable};
 use crate::service::Service;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use kunci_api::wire::Problem;
-use kunci_core::LockTable;
+use kunci_api::wire::{Code, Problem};
 use kunci_core::cell::{
     CellNumber, MigrationCommand, Move, MovePhase, NamePage, OutcomeCursor, PartCursor, Shard, ShardSurvey,
 };
+use kunci_core::{FeatureLevel, LockTable};
 use kunci_process::{now, since, sleep, timeout};
 use kunci_types::{ResourceName, Revision, SlotRange};
 use std::collections::{BTreeMap, BTreeSet};
@@ -101,6 +101,7 @@ impl Service {
         let (is_free, took) = (obstacles.is_empty(), since(started));
         self.obstacles().insert(began, obstacles);
         if is_free && self.replica.local_view(LockTable::may_seal).value {
+            self.check_level_of(one.to).await?;
             self.send_outcomes(one, sent).await?;
             if self.federation().is_some_and(|view| self.cell.contacts.ready(&view).contains(one.to)) {
                 return self.commit_migration(MigrationCommand::Seal(began)).await;
@@ -108,6 +109,25 @@ impl Service {
         }
         sleep(SURVEY_EVERY.max(took * 10)).await;
         Ok(())
+    }
+
+    /// Fails if this cell may have jobs, and the target can't take them. After the seal, the names would wait for its upgrade.
+    pub(super) async fn check_level_of(&self, target: CellNumber) -> Result<(), Box<Problem>> {
+        let needed = FeatureLevel::JOBS;
+        if self.replica.local_view(LockTable::feature_level).value < needed {
+            return Ok(());
+        }
+        let found = match self.ask_cell(target, CellQuestion::Level, Vec::new()).await {
+            Ok(level) => match level.as_ref().try_into().map_or(0, u32::from_be_bytes) {
+                level if level >= needed.get() => return Ok(()),
+                level => format!("is at level {level}"),
+            },
+            Err(problem) => format!("doesn't say its level ({})", problem.detail),
+        };
+        let detail = format!(
+            "names move from a cell at feature level {needed} only to one at that level, and the target {found}: upgrade it, and raise its level"
+        );
+        Err(Problem::new(Code::NotEnabled, detail).into())
     }
 
     async fn send_sealed(&self, one: &Move, sent: &mut OutcomeCursor) -> Result<(), Box<Problem>> {

@@ -116,6 +116,7 @@ impl Service {
             return Err(Problem::new(Code::PeerUnreachable, detail).into());
         }
         let room = self.ask_for_operator(to, CellQuestion::Room, Vec::new()).await?;
+        self.check_level_of(to).await?;
         let room = room.as_ref().try_into().map_or(0, u64::from_be_bytes);
         if room < needed {
             let detail = format!(
