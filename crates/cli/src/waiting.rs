@@ -229,8 +229,12 @@ impl<'a> Queueing<'a> {
     async fn status(&mut self, resource: &ResourceName) -> Option<ListedBody> {
         let asking = async {
             let body = self.calls.status(resource.clone()).await?;
-            // Only HTTP tells the reason and the end of a closure.
-            if body.status.closure.is_some() { self.calls.whole_status(resource).await } else { Ok(body) }
+            // Only HTTP tells the reason and the end of a closure, and whether a delay is that of a job that is done.
+            match (&body.status.closure, body.status.lock_delay_ms) {
+                (Some(_), _) => self.calls.whole_status(resource).await,
+                (None, Some(_)) => Ok(self.calls.whole_status(resource).await.unwrap_or(body)),
+                (None, None) => Ok(body),
+            }
         };
         let looked = timeout(LOOK_MAX, asking).await.ok()?.map_err(|error| error.code());
         self.is_status_forbidden = matches!(looked, Err(Some(Code::Forbidden)));
@@ -240,10 +244,12 @@ impl<'a> Queueing<'a> {
     /// The leases or the delay in a status, and the text for them.
     fn holding(&self, resource: &ResourceName, status: &ListedBody) -> Option<(WaitCause, String)> {
         if let Some(ms) = status.lock_delay_ms {
-            return Some((
-                WaitCause::Delay,
-                format!("closed for another {} after its last lease", human(ms)),
-            ));
+            let words = if status.done {
+                format!("done as a job for another {}", human(ms))
+            } else {
+                format!("closed for another {} after its last lease", human(ms))
+            };
+            return Some((WaitCause::Delay, words));
         }
         let (owner, epoch) = (quoted(status.holder.as_ref()?), status.fence_epoch.or(status.fencing_token)?);
         let mode = kinds::mode(status.mode.as_deref(), status.permits_used, status.permits_of);

@@ -93,6 +93,7 @@ fn a_job_that_does_not_stand_by_exits_with_0_only_when_it_is_done() {
     for options in tries {
         assert_quiet_success(&start(options), "");
     }
+    assert_not_run(&start("--try"), 75, "done as a job for another");
 }
 
 #[test]
