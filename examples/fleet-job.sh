@@ -103,6 +103,9 @@ awk -v origin="$origin" -v day=$DAY_MS '
 ' sync.txt || give_up "three timers haven't kept the rate of one: $(<sync.txt)"
 tokens_grow sync.txt
 
+echo "==> what the cluster knows"
+kunci jobs | sed 's/^/    /'
+
 echo "==> an operator closes the report's name"
 kunci close jobs/report --reason drill >/dev/null
 sleep_until $((origin + (LAST_DAY + 1) * DAY_MS))
