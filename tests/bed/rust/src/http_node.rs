@@ -84,6 +84,15 @@ impl Opening {
         Box::pin(self.serve(crate::replica::serving_at)).await
     }
 
+    /// As [`Self::form`], for a release that knows only this feature level.
+    pub async fn form_at_level(self, feature_level: kunci_core::FeatureLevel) -> Node {
+        let open = async move |mut config: ReplicaConfig, peers| {
+            config.member.version.feature_level = feature_level;
+            crate::replica::serving_at(config, peers).await
+        };
+        Box::pin(self.serve(open)).await
+    }
+
     /// Serves the replica that `open` makes.
     async fn serve(self, open: impl AsyncFnOnce(ReplicaConfig, PeerEndpoint) -> Replica) -> Node {
         let Self { address, me, http, native, peers, stop, serving, wire, data } = self;
