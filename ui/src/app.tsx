@@ -14,6 +14,8 @@ import { ClusterView } from "./views/cluster";
 import { EventsView } from "./views/events";
 import { ExpiringView } from "./views/expiring";
 import { HotView } from "./views/hot";
+import { JobView } from "./views/job";
+import { JobsView } from "./views/jobs";
 import { LockView } from "./views/lock";
 import { LocksView } from "./views/locks";
 import { LoginView } from "./views/login";
@@ -62,6 +64,10 @@ function Current({ at }: { at: Route }) {
       return <SessionsView after={at.after} />;
     case "session":
       return <SessionView key={`${at.id} ${at.cell}`} id={at.id} after={at.after} cell={at.cell} />;
+    case "jobs":
+      return <JobsView filter={at.filter} after={at.after} />;
+    case "job":
+      return <JobView key={at.resource} resource={at.resource} />;
     case "login":
       return <LoginView />;
     case "nowhere":
@@ -77,6 +83,7 @@ function Current({ at }: { at: Route }) {
 
 function title(at: Route): string {
   if (at.view === "lock") return plain(at.resource);
+  if (at.view === "job") return `Job ${plain(at.resource)}`;
   if (at.view === "session") return `Session ${at.id}`;
   return at.view[0]?.toUpperCase() + at.view.slice(1);
 }

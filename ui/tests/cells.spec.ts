@@ -83,7 +83,7 @@ async function endSession(page: Page, cells: Cluster): Promise<void> {
 async function showMove(page: Page, cells: Cluster): Promise<void> {
   await cells.call("POST", "/acquire", { clientId: "cron-5", resources: ["reports/weekly", "stock/count"], leaseDurationMs: 600_000 });
   await cells.call("POST", "/cells/move", { namespace: "reports", to: "cell-1" });
-  await page.keyboard.press("8");
+  await page.keyboard.press("9");
   await expect(page.locator("[data-cell] .state")).toHaveText(["serving", "serving", "serving"]);
   const move = page.getByRole("region", { name: "Move of reports" });
   await expect(move).toContainText("reports from root to cell-1 draining It waits for 1 lock.");

@@ -7,7 +7,7 @@ test("views, search, rows and a lock are reached by keys alone", async ({ page, 
   await cluster.acquire("not-keys", "worker-1");
   await page.goto(`${cluster.url(0)}/`);
   await expect(page.locator("table.nodes")).toBeVisible();
-  for (const [key, title] of [["3", "Hot locks"], ["4", "Expiring soon"], ["5", "Events"], ["6", "Rates and latencies"], ["7", "Sessions"], ["1", "Cluster"]]) {
+  for (const [key, title] of [["3", "Hot locks"], ["4", "Expiring soon"], ["5", "Events"], ["6", "Rates and latencies"], ["7", "Sessions"], ["8", "Jobs"], ["1", "Cluster"]]) {
     await page.keyboard.press(key ?? "");
     await expect(page.getByRole("heading", { level: 1 })).toHaveText(title ?? "");
   }

@@ -96,7 +96,7 @@ test("events and the audit log tell of a transfer, a release that keeps closed, 
   await cluster.release("relay/a", next.leaseId, { closeMs: 7_170_000 });
   await cluster.call("PUT", "/closures/night", { prefix: "relay/", reason: "backup", forMs: 3_600_000 });
   await cluster.call("DELETE", "/closures/night");
-  const ofLeases = [/released.*closed for 1 h 59 m/, /granted.*worker-2/, /transferred.*worker-1.*to worker-2/, /granted.*worker-1/];
+  const ofLeases = [/released.*job done for 1 h 59 m/, /granted.*worker-2/, /transferred.*worker-1.*to worker-2/, /granted.*worker-1/];
   await expect(rowsOf(page, "Events")).toHaveText([
     /opened\s*all locks that begin with relay\/.*id night/,
     /closed\s*all locks that begin with relay\/.*backup · closed for 1 h 00 m · id night/,
@@ -104,7 +104,7 @@ test("events and the audit log tell of a transfer, a release that keeps closed, 
   ]);
 
   await page.getByRole("link", { name: "relay/a" }).first().click();
-  await expect(page.locator(".empty").first()).toContainText("it stays closed for 1 h 59 m");
+  await expect(page.locator(".empty").first()).toContainText("Its job is done, so nobody gets it for 1 h 59 m");
   await page.getByRole("button", { name: "Read the audit log" }).click();
   await expect(rowsOf(page, "Audit log").filter({ hasText: "worker-" })).toHaveText(ofLeases);
 });

@@ -42,6 +42,8 @@ export interface Listed {
   ttlMs?: number;
   metadata?: string;
   lockDelayMs?: number;
+  /** A job that has succeeded keeps it closed for `lockDelayMs`. */
+  done?: boolean;
   queueLength: number;
   mode?: Mode;
   fenceEpoch?: number;
@@ -94,6 +96,7 @@ export interface QueueBody {
 
 /** What events and the audit log both say of some kinds. */
 export interface Detailed extends Moded {
+  kind: string;
   key?: boolean;
   ttlMs?: number;
   fenceEpoch?: number;
@@ -107,7 +110,6 @@ export interface Detailed extends Moded {
 export interface LockEvent extends Scope, Detailed {
   revision: number;
   clusterTimeMs: number;
-  kind: string;
   owner?: string;
   fencingToken?: number;
 }
@@ -117,6 +119,41 @@ export interface HistoryBody {
   events: LockEvent[];
   clusterTimeMs: number;
   revision: number;
+}
+
+export interface JobRun {
+  owner: string;
+  fencingToken: number;
+  beganAt: string;
+  durationMs: number;
+  endedAt?: string;
+  endedAgoMs?: number;
+  end?: string;
+}
+
+export interface Job {
+  resource: string;
+  state: string;
+  needsAttention: boolean;
+  everyMs?: number;
+  atLeastMs?: number;
+  attemptsUsed: number;
+  attempts?: number;
+  dueAt?: string;
+  /** Negative once that time has passed. */
+  dueInMs?: number;
+  currentRun?: JobRun;
+  lastSuccess?: JobRun;
+  lastFailure?: JobRun;
+  standbys: number;
+  cell?: string;
+}
+
+export interface JobsBody {
+  jobs: Job[];
+  next?: string;
+  revision: number;
+  cursor?: string;
 }
 
 export interface Session {
@@ -224,7 +261,6 @@ export interface PolicyBody {
 }
 
 export interface AuditRecord extends Detailed {
-  kind: string;
   wallTime: string;
   action?: string;
   outcome?: string;

@@ -12,7 +12,7 @@ const THEMES: Theme[] = ["system", "light", "dark"];
 
 export function TopBar() {
   const at = route.value.view;
-  const view = at === "lock" ? "locks" : at === "session" ? "sessions" : at;
+  const view = at === "lock" ? "locks" : at === "session" ? "sessions" : at === "job" ? "jobs" : at;
   const next = THEMES[(THEMES.indexOf(theme.value) + 1) % THEMES.length] ?? "system";
   return (
     <header class="top">

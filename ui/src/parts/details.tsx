@@ -10,15 +10,18 @@ export function modeWords({ mode = "exclusive", permits, permitsOf }: Moded): st
 }
 
 export function Details({ of, first = [] }: { of: Detailed; first?: (string | undefined)[] }) {
+  // The reason of a release is `done` or `failed`.
+  const isOfRun = of.kind === "released" && of.reason !== undefined;
+  const closedFor = of.closedMs === undefined ? "" : ` for ${duration(of.closedMs)}`;
   const parts = [
     ...first,
-    of.reason,
+    isOfRun ? `job ${of.reason}${closedFor}` : of.reason,
     of.to !== undefined && `to ${of.to}`,
     of.key === true && "key",
     of.mode !== undefined && modeWords(of),
     of.ttlMs !== undefined && of.ttlMs !== WITHOUT_END_MS && `for ${duration(of.ttlMs)}`,
     of.fenceEpoch !== undefined && `fence epoch ${of.fenceEpoch}`,
-    of.closedMs !== undefined && `closed for ${duration(of.closedMs)}`,
+    of.closedMs !== undefined && !isOfRun && `closed${closedFor}`,
     of.closure !== undefined && `id ${of.closure}`,
     of.sessionId !== undefined && `session ${of.sessionId}`,
   ].filter((part): part is string => Boolean(part));

@@ -61,5 +61,6 @@ function Several({ lock }: { lock: Listed }) {
 
 function Nobody({ lock }: { lock: Listed }) {
   if (lock.closure) return <Foreign text={lock.closure.reason} />;
+  if (lock.done) return <span class="state good">done</span>;
   return <span class="dim">{lock.lockDelayMs === undefined ? "nobody" : "closed after its last lease"}</span>;
 }

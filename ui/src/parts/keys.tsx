@@ -12,9 +12,10 @@ const VIEWS = [
   { key: "5", to: "#/events", name: "Events" },
   { key: "6", to: "#/rates", name: "Rates" },
   { key: "7", to: "#/sessions", name: "Sessions" },
+  { key: "8", to: "#/jobs", name: "Jobs" },
 ];
 
-export const views = computed(() => (ownCell.value === undefined ? VIEWS : [...VIEWS, { key: "8", to: "#/cells", name: "Cells" }]));
+export const views = computed(() => (ownCell.value === undefined ? VIEWS : [...VIEWS, { key: "9", to: "#/cells", name: "Cells" }]));
 
 export const helpIsOpen = signal(false);
 
@@ -58,10 +59,10 @@ function search(): void {
 }
 
 const KEYS = [
-  ["/", "search locks, or filter events"],
+  ["/", "search locks or jobs, or filter events"],
   ["Esc", "leave the search field for the first row"],
   ["↓ ↑ or j k", "move between rows; Page Down, Page Up, Home and End too"],
-  ["Enter", "open the lock or the session of a row"],
+  ["Enter", "open the lock, the session or the job of a row"],
   ["Alt ←", "go back to the previous view"],
   ["?", "this help"],
 ];

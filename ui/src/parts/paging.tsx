@@ -2,8 +2,8 @@
 import { PAGE } from "../state/pages";
 
 /** The path for the page after `after`; the first page if that is empty. */
-export function pagePath(path: string, after: string): string {
-  return `${path}?${new URLSearchParams({ limit: String(PAGE), ...(after ? { after } : {}) })}`;
+export function pagePath(path: string, after: string, filter: Record<string, string> = {}): string {
+  return `${path}?${new URLSearchParams({ ...filter, limit: String(PAGE), ...(after ? { after } : {}) })}`;
 }
 
 interface PageLinksProps {

@@ -1,19 +1,21 @@
 // The field that narrows a view down to names that begin with a text. What was typed is in the URL.
 import { useLayoutEffect, useState } from "preact/hooks";
-import { go, toPrefix } from "../state/route";
+import { go } from "../state/route";
 
 /** Typing is over when nothing was typed for so long. */
 const SETTLED_MS = 200;
 
-export function Search({ view, prefix }: { view: "locks" | "events"; prefix: string }) {
+/** `to` gives the URL of the view with another prefix. */
+export function Search({ to, prefix }: { to: (prefix: string) => string; prefix: string }) {
   const [text, setText] = useState(prefix);
+  const url = to(text);
   // An ordinary effect runs after the next frame, and would wipe what was typed until then.
   useLayoutEffect(() => setText(prefix), [prefix]);
   useLayoutEffect(() => {
     if (text === prefix) return undefined;
-    const timer = setTimeout(() => go(toPrefix(view, text), true), SETTLED_MS);
+    const timer = setTimeout(() => go(url, true), SETTLED_MS);
     return () => clearTimeout(timer);
-  }, [text, prefix, view]);
+  }, [text, prefix, url]);
   return (
     <label class="search">
       <span class="dim">begins with</span>

@@ -1,10 +1,18 @@
 // Every view has a URL: `#/locks?prefix=orders/`, `#/lock/orders%2F42`.
 import { computed, signal } from "@preact/signals";
 
+/** Which jobs are listed. */
+export interface JobFilter {
+  prefix: string;
+  /** Only those that need attention. */
+  attention: boolean;
+}
+
 export type Route =
   | { view: "cluster" | "cells" | "hot" | "rates" | "expiring" | "login" }
   | { view: "locks" | "events"; prefix: string }
-  | { view: "lock"; resource: string }
+  | { view: "lock" | "job"; resource: string }
+  | { view: "jobs"; filter: JobFilter; after: string }
   | { view: "sessions"; after: string }
   | { view: "session"; id: string; after: string; cell: string | undefined }
   | { view: "nowhere"; path: string };
@@ -17,7 +25,11 @@ addEventListener("hashchange", () => {
 export const route = computed<Route>(() => parse(hash.value));
 
 /** The current view without its page, which means nothing in another cell. */
-export const firstPage = computed(() => (route.value.view === "sessions" ? "#/sessions" : hash.value));
+export const firstPage = computed(() => {
+  const at = route.value;
+  if (at.view === "jobs") return toJobs(at.filter);
+  return at.view === "sessions" ? "#/sessions" : hash.value;
+});
 
 export function parse(text: string): Route {
   const [path = "", query = ""] = text.replace(/^#/, "").split("?", 2);
@@ -38,6 +50,9 @@ export function parse(text: string): Route {
     case "locks":
     case "events":
       return { view, prefix };
+    case "jobs":
+      return { view, filter: { prefix, attention: new URLSearchParams(query).get("attention") === "true" }, after };
+    case "job":
     case "lock": {
       const resource = decoded(rest ?? "");
       return resource ? { view, resource } : { view: "nowhere", path: text };
@@ -61,6 +76,20 @@ function decoded(text: string): string {
 
 export function toLock(resource: string): string {
   return `#/lock/${encodeURIComponent(resource)}`;
+}
+
+export function toJob(resource: string): string {
+  return `#/job/${encodeURIComponent(resource)}`;
+}
+
+/** A filter as parameters, which have the same names in the page's URL and in the node's. */
+export function jobParameters({ prefix, attention }: JobFilter): Record<string, string> {
+  return { ...(prefix ? { prefix } : {}), ...(attention ? { attention: "true" } : {}) };
+}
+
+export function toJobs(filter: JobFilter): string {
+  const query = String(new URLSearchParams(jobParameters(filter)));
+  return query ? `#/jobs?${query}` : "#/jobs";
 }
 
 export function toSession(id: string, cell: string | undefined): string {

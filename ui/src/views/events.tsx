@@ -12,6 +12,7 @@ import { clockTime, count, duration } from "../parts/words";
 import { cellOfRevision, chosenCell } from "../state/cells";
 import { cluster } from "../state/cluster";
 import { useEvents, type Arrived } from "../state/events";
+import { toPrefix } from "../state/route";
 
 const HEAD = ["revision", "seen at", "event", "lock", "owner", "token", "details"];
 const STATES = { opening: "connecting…", open: "live", interrupted: "interrupted" };
@@ -29,7 +30,7 @@ export function EventsView({ prefix }: { prefix: string }) {
       curl={[{ path: `events${query}`, more: "-N " }]}
       tools={
         <>
-          <Search view="events" prefix={prefix} />
+          <Search to={(text) => toPrefix("events", text)} prefix={prefix} />
           <button type="button" aria-pressed={paused} onClick={() => setPaused(!paused)}>
             {paused ? "Resume" : "Pause"}
           </button>

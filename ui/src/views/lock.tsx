@@ -92,6 +92,7 @@ export function LockView({ resource }: { resource: string }) {
 function Stands({ body }: { body: StatusBody }) {
   if (body.key && body.metadata !== undefined) return <span class="state">{body.metadata}</span>;
   if (body.held) return <span class="state held">held</span>;
+  if (body.done && !body.closure) return <span class="state good">done</span>;
   return <span class="state">{body.lockDelayMs === undefined && !body.closure ? "free" : "closed"}</span>;
 }
 
@@ -100,7 +101,8 @@ function OnlyHolder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
     if (body.lockDelayMs === undefined) return <Empty>Nobody holds it.</Empty>;
     return (
       <Empty>
-        Nobody holds it, and after its last lease it stays closed for <Remaining ms={body.lockDelayMs} sentAt={sentAt} />.
+        {body.done ? "Its job is done, so nobody gets it for" : "Nobody holds it, and after its last lease it stays closed for"}{" "}
+        <Remaining ms={body.lockDelayMs} sentAt={sentAt} />.
       </Empty>
     );
   }

@@ -5,6 +5,7 @@ import { Empty, Foreign } from "../parts/text";
 import { View } from "../parts/view";
 import { count } from "../parts/words";
 import { EVERY_MS, useLocks } from "../state/locks";
+import { toPrefix } from "../state/route";
 
 export function LocksView({ prefix }: { prefix: string }) {
   const { pages, answer, error, onVisible } = useLocks(prefix);
@@ -19,7 +20,7 @@ export function LocksView({ prefix }: { prefix: string }) {
       curl={[{ path: `locks${query}` }]}
       tools={
         <>
-          <Search view="locks" prefix={prefix} />
+          <Search to={(text) => toPrefix("locks", text)} prefix={prefix} />
           <span class="dim" data-count={rows}>
             {answer && howMany(rows, pages.isWhole)}
           </span>

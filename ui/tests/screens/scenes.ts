@@ -6,6 +6,7 @@ import { Shop } from "./shop";
 
 /** Narrow enough to stay legible in a column of text. */
 const WIDTH = 1100;
+const DAY_MS = 86_400_000;
 const ROW = ".rows .body .row";
 
 const test = base.extend<{ shop: Shop }>({
@@ -39,6 +40,24 @@ test("cells in three regions", async ({ page, shop }) => {
   await open(page, shop, "cells", 680);
   await expect(page.getByRole("region", { name: "Move of reports" })).toContainText("reporter-2");
   await take(page, "cells-light");
+});
+
+test("the jobs of a fleet", async ({ page, shop }) => {
+  await shop.startCluster("eu-west-1");
+  const run = async (resource: string, owner: string, everyMs: number, done: boolean) => {
+    const { leaseId } = await shop.acquire(resource, owner, { everyMs });
+    await shop.call("POST", `/locks/${encodeURIComponent(resource)}/release`, { leaseId, done });
+  };
+  await run("jobs/backup", "db-1", DAY_MS, false);
+  await run("jobs/backup", "db-2", DAY_MS, true);
+  await run("jobs/expire-carts", "web-3", DAY_MS / 24, true);
+  await shop.hold("jobs/import-prices", "worker-7", { everyMs: DAY_MS });
+  await shop.hold("jobs/poll-payments", "worker-8", { everyMs: 5_000 });
+  await run("jobs/sales-report", "web-1", DAY_MS, false);
+  await run("jobs/sync-stock", "web-2", 10_000, true);
+  await open(page, shop, "jobs", 390);
+  await expect(page.locator(`${ROW} .state.bad`)).toHaveText(["hanging", "failed", "overdue"]);
+  await take(page, "jobs-light");
 });
 
 async function startClients(shop: Shop): Promise<void> {
