@@ -132,6 +132,26 @@ pub enum Bug {
     InheritsWithoutSkip,
     /// A generation of the index of ended requests is dropped with its first request instead of its last.
     GenerationDroppedEarly,
+    /// A job's period counts from its first start, also if that was early.
+    JobPeriodFromLastStart,
+    /// A job makes up for the periods of an outage.
+    JobCatchesUp,
+    /// A job's period stands still while there is no leader.
+    JobCountsInClusterTime,
+    /// A job stays done until a clock that was set back has caught up.
+    JobWaitsForClock,
+    /// A run whose lease expires counts as a success.
+    JobDoneByCrash,
+    /// The standbys of a job are sent away when its first run fails.
+    JobNotTakenOver,
+    /// The runs of a period aren't counted.
+    JobAttemptsNotCounted,
+    /// The first start of a period runs although the last run hasn't ended.
+    JobRunsBesideHangingRun,
+    /// The standbys of a job stay when it is done.
+    JobStandbysStay,
+    /// A move leaves the record of a job behind.
+    JobStaysInMove,
     /// The simulator changes the table or its entries itself. The table only skips its own invariants.
     InSimulator,
 }

@@ -139,12 +139,20 @@ impl Job {
     /// The job after a further start, which may begin a period.
     pub(crate) fn started(&self, start: &JobStart, (now, revision): (ClusterTime, Revision)) -> Self {
         let (JobStart { schedule, time_of_day_ms: at_ms }, mut job) = (*start, self.clone());
+        #[cfg(kunci_inject)]
+        let at_ms = if crate::injected::is(crate::injected::Bug::JobCountsInClusterTime) {
+            self.time_of_day_ms(now)
+        } else {
+            at_ms
+        };
         job.schedule = schedule;
         if schedule.as_ms() != self.schedule.as_ms() {
             job.period = Period::first(job.period.began_ms, schedule.as_ms());
         }
         // Cluster time never runs ahead of real time, so the time of day has gone back by this much. The period goes back with it.
         let back_ms = self.time_of_day_ms(now).saturating_sub(at_ms);
+        #[cfg(kunci_inject)]
+        let back_ms = if crate::injected::is(crate::injected::Bug::JobWaitsForClock) { 0 } else { back_ms };
         if back_ms > schedule.as_ms() / Period::TOLERANCE {
             job.period = job.period.earlier_by(back_ms);
             job.seen = (now, at_ms);
@@ -197,6 +205,10 @@ impl Job {
             self.period = Period::first(began_ms, ms);
         }
         self.attempts = self.attempts.saturating_add(1);
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::JobAttemptsNotCounted) {
+            self.attempts = 0;
+        }
         let run = Run { owner, token, began_ms };
         self.run = Some(CurrentRun { run, due_ms: self.period.due_ms, is_outdated: false });
     }

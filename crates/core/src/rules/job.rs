@@ -73,6 +73,12 @@ impl LockTable {
         if is_new {
             self.check_room_for_job(name, source).map_err(AcquireRefusal::OverLimit)?;
         }
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::JobRunsBesideHangingRun)
+            && let Some(old) = self.run_of(&job).filter(|run| run.is_outdated)
+        {
+            self.store.set_holding(&acquire.locks, old.run.token, None);
+        }
         let standby_ms = job.standby_ms(start.time_of_day_ms);
         let refusal = self.attempts_refusal(&job, again_in_ms);
         self.store.put_job(job);
@@ -139,6 +145,13 @@ impl LockTable {
         let mut job = self.job_of(lease).filter(|_| how != LeaseEnd::Transferred)?;
         let (now, outcome) =
             (self.now(), if close_for.is_some() { RunOutcome::Done } else { RunOutcome::Failed });
+        #[cfg(kunci_inject)]
+        let outcome = if crate::injected::is(crate::injected::Bug::JobDoneByCrash) && how == LeaseEnd::Expired
+        {
+            RunOutcome::Done
+        } else {
+            outcome
+        };
         job.end_run(outcome, how, now);
         if let Some(close_for) = close_for {
             job.stay_done_for(close_for.as_ms());
@@ -160,6 +173,13 @@ impl LockTable {
         let (name, now) = (lease.terms.locks.first(), self.now());
         let Some(job) = self.store.job(name).filter(|_| self.store.queue(name).is_some()) else { return };
         let again_in_ms = job.opens_at_ms().saturating_sub(job.time_of_day_ms(now));
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::JobStandbysStay) && job.is_done {
+            return;
+        } else if crate::injected::is(crate::injected::Bug::JobNotTakenOver) && !job.is_done {
+            let refusal = JobRefusal::AttemptsUsed { attempts: job.attempts, again_in_ms };
+            return self.dismiss_standbys(effects, name, |_| true, refusal);
+        }
         let closed = delay.filter(|delay| delay.kind == HoldingKind::StaysClosed);
         if job.is_done || closed.is_some() {
             let again_in_ms = closed.map_or(again_in_ms, |delay| delay.until.ms_since(now));

@@ -14,6 +14,8 @@ mod cells;
 #[cfg(kunci_inject)]
 mod imports;
 #[cfg(kunci_inject)]
+mod jobs;
+#[cfg(kunci_inject)]
 mod keys;
 #[cfg(kunci_inject)]
 mod kinds;
@@ -170,6 +172,7 @@ pub fn all() -> impl Iterator<Item = &'static InjectedBug> {
         cell_records::ALL,
         cells::ALL,
         imports::ALL,
+        jobs::ALL,
         keys::ALL,
         kinds::ALL,
         log::ALL,
@@ -206,6 +209,7 @@ impl InjectedBug {
         plan.has_keys = false;
         plan.has_znodes = false;
         plan.imports = false;
+        plan.has_jobs = false;
         plan.sessions = None;
         (self.aim)(&mut plan);
         plan

@@ -95,7 +95,7 @@ async fn move_for_ever(sim: &Simulation) {
     let plan = sim.plan();
     // The leases of sessions move often, so that some come back.
     let of_sessions: &[&str] = if plan.sessions.is_some() { &["kept"; 3] } else { &[] };
-    let of_leases = [&OF_LEASES[..], &["hot", "idle", "late"], of_sessions].concat();
+    let of_leases = [&OF_LEASES[..], &["hot", "idle", "jobs", "late"], of_sessions].concat();
     let moves_keys = plan.cells.is_some_and(|cells| cells.moves_keys);
     let others = [
         (plan.has_keys, &OF_KEYS[..]),

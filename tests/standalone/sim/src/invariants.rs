@@ -17,6 +17,7 @@ mod committed;
 mod every_answer;
 mod fence_epoch;
 mod imports;
+pub(crate) mod job_ledger;
 mod key_counters;
 mod key_life;
 mod key_one_holder;

@@ -21,7 +21,7 @@ const FULL_RUN: RunMinimums = RunMinimums {
 };
 
 /// How often each step happens in 100 runs with cells.
-const CELL_STEPS: [(FederationStep, u64); 28] = [
+const CELL_STEPS: [(FederationStep, u64); 29] = [
     (FederationStep::HomeMoved, 200),
     (FederationStep::SlotsMoved, 200),
     (FederationStep::AbortBeforeSeal, 50),
@@ -40,6 +40,7 @@ const CELL_STEPS: [(FederationStep, u64); 28] = [
     (FederationStep::LeaseRejoined, 5),
     (FederationStep::KeyMoved, 200),
     (FederationStep::ZnodeMoved, 70),
+    (FederationStep::JobMoved, 100),
     (FederationStep::OlderThanCell, 10),
     (FederationStep::RecordRestored, 20),
     (FederationStep::WriteAfterMove, 200),

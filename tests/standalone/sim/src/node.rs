@@ -33,6 +33,8 @@ pub struct Machine {
     pub rate_ppm: i32,
     /// How much faster a time daemon lets its clocks go, in millionths.
     pub slew_ppm: i32,
+    /// How far its wall clock is ahead when a process starts, in ms.
+    pub wall_skew_ms: i64,
     /// How long a hypervisor has frozen it, in all.
     pub frozen_for: Duration,
     /// The number of its processes so far, and of those of earlier machines with its name.
@@ -101,6 +103,7 @@ impl Machine {
             disk,
             rate_ppm: 0,
             slew_ppm: 0,
+            wall_skew_ms: 0,
             frozen_for: Duration::ZERO,
             starts: 0,
             process: None,
@@ -127,6 +130,7 @@ impl Machine {
         let process = host.with_files(self.disk.mount()).start(name);
         process.set_rate(self.rate_ppm + crate::bugs::node_rate_ppm());
         process.set_slew(self.slew_ppm);
+        process.step_wall(self.wall_skew_ms);
         let (signals, mut received) = mpsc::channel(2);
         let node = NodeProcess { process, number: self.starts, replica: Arc::default(), signals };
         let inputs = node.process.enter(|| self.inputs(plan, founding));

@@ -15,6 +15,9 @@ const KEYS_ONE_OF: u64 = 8;
 /// One of this many runs has ZooKeeper clients.
 const ZNODES_ONE_OF: u64 = 8;
 
+/// One of this many runs has fleets that start jobs, unless it has old data.
+const JOBS_ONE_OF: u64 = 4;
+
 /// Two of this many runs have programs with native sessions, one for each [`SessionTrial`].
 const SESSIONS_TWO_OF: u64 = 5;
 
@@ -71,6 +74,8 @@ pub struct Plan {
     pub has_local_reads: bool,
     /// Whether an operator imports keys or znodes for those clients during the faults.
     pub imports: bool,
+    /// Whether fleets of hosts start jobs.
+    pub has_jobs: bool,
     /// In a run whose load has programs with native sessions: the test that follows the load.
     pub sessions: Option<SessionTrial>,
     /// Whether the nodes are upgraded to the next release while the faults occur.
@@ -222,6 +227,7 @@ impl Plan {
             has_local_reads: false,
             // Cells take no import.
             imports: false,
+            has_jobs: draining.is_empty(),
             upgrades,
             has_old_data: false,
             cells: Some(CellsPlan {
@@ -269,6 +275,8 @@ impl Plan {
             has_znodes: false,
             // A priority cluster takes no import.
             imports: false,
+            // It promises nothing about jobs.
+            has_jobs: false,
             sessions: self.sessions.map(|_| SessionTrial::HolderFaults),
             priority: Some(priority),
             ..self
@@ -339,6 +347,7 @@ impl Plan {
             has_local_reads: seed / ZNODES_ONE_OF % 3 == 1,
             // The checks need the nodes' hooks to tell a raise of the tokens from a gap in the recorded events.
             imports: cfg!(kunci_inject),
+            has_jobs: seed.is_multiple_of(JOBS_ONE_OF) && seed % OLD_DATA_ONE_OF != 1,
             sessions: match seed % SESSIONS_TWO_OF {
                 // The guards of the programs and the checks of their sessions need the nodes' hooks.
                 _ if !cfg!(kunci_inject) => None,

@@ -189,11 +189,17 @@ pub enum RarePath {
     GrantAfterImport,
     /// A client got a number from an imported counter, or a sequence number under an imported znode.
     CountAfterImport,
+    /// A standby got the run of a job after another had failed.
+    JobTakenOver,
+    /// A start was told that all attempts of its period had failed.
+    JobAttemptsUsed,
+    /// The starts at one time of a crontab were checked on a cluster that served.
+    JobPeriodChecked,
 }
 
 impl RarePath {
     /// All of them.
-    pub const ALL: [Self; 32] = [
+    pub const ALL: [Self; 35] = [
         Self::LogFileBegun,
         Self::LogFilePurged,
         Self::SnapshotInstalled,
@@ -226,6 +232,9 @@ impl RarePath {
         Self::LateWriteRefused,
         Self::GrantAfterImport,
         Self::CountAfterImport,
+        Self::JobTakenOver,
+        Self::JobAttemptsUsed,
+        Self::JobPeriodChecked,
     ];
 }
 
@@ -268,6 +277,8 @@ pub enum FederationStep {
     KeyMoved,
     /// A znode arrived in another cell.
     ZnodeMoved,
+    /// A job was started in another cell than the last time.
+    JobMoved,
     /// A lease or key arrived in a cell that is younger than it.
     OlderThanCell,
     /// A key or znode came back after the loss of a cell.

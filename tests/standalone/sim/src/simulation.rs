@@ -11,6 +11,7 @@ use crate::bugs;
 use crate::cells::{self, CellLedger};
 use crate::faults;
 use crate::invariants::apply_record::ApplyRecord;
+use crate::invariants::job_ledger::JobLedger;
 use crate::log;
 use crate::network::Network;
 use crate::node::Machine;
@@ -56,6 +57,8 @@ struct SimulationState {
     counts: Mutex<SimulationCounts>,
     broken: Mutex<Vec<BrokenProperty>>,
     ledger: Mutex<CellLedger>,
+    #[cfg_attr(not(kunci_inject), expect(dead_code, reason = "only the nodes' hooks report entries"))]
+    jobs: Mutex<JobLedger>,
     /// Whether the run is in its lull.
     is_lull: watch::Sender<bool>,
     /// Cancelled when all faults are over.
@@ -94,6 +97,7 @@ impl Simulation {
                 counts: Mutex::default(),
                 broken: Mutex::default(),
                 ledger: Mutex::default(),
+                jobs: Mutex::default(),
                 is_lull: watch::Sender::new(false),
                 calm: CancellationToken::new(),
             }),
@@ -156,6 +160,9 @@ impl Simulation {
         }
         if let Some(trial) = plan.sessions {
             workload::run_session_trial(self, trial).await;
+        }
+        if plan.has_jobs {
+            workload::run_job_trial(self).await;
         }
         if let Some(priority) = plan.priority {
             crate::invariants::priority::check_waiters_leave(self).await;
@@ -287,6 +294,12 @@ impl Simulation {
     /// The history of a federation's resources. It is empty in a run without cells.
     pub(crate) fn ledger(&self) -> MutexGuard<'_, CellLedger> {
         lock(&self.inner.ledger)
+    }
+
+    /// The history of the jobs, in whichever cells.
+    #[cfg(kunci_inject)]
+    pub(crate) fn jobs(&self) -> MutexGuard<'_, JobLedger> {
+        lock(&self.inner.jobs)
     }
 
     fn observed(&self) -> MutexGuard<'_, Observations> {

@@ -3,6 +3,7 @@
 mod access;
 mod beliefs;
 mod finish;
+mod fleets;
 mod holders;
 mod jobs;
 mod keys;
@@ -20,6 +21,7 @@ pub(crate) use access::{
     AccessRecord, LEASES_MAX, LIMITED, rights_in, token as access_token, token_with_all_rights,
 };
 pub(crate) use beliefs::{Belief, Beliefs};
+pub(crate) use fleets::{JOBS, run_trial as run_job_trial};
 pub(crate) use keys::{
     COUNTER, Count, ImportCopy, KeyClaim, KeyHold, KeyRecord, LifeOf, NameSet, PromisedLife, REDLOCK,
     RecordedImport, SeenKey, Sighting, WAKE_UPS, WatchRecord, ZnodeEventType, ZnodeHeard, ZnodeHold,
@@ -81,6 +83,7 @@ pub(crate) async fn run(sim: Simulation) {
     }
     keys::begin(&shared, &mut clients);
     sessions::begin(&shared, &mut clients);
+    fleets::begin(&sim, &shared.finish, &mut clients);
     let looking = tokio::spawn(look(shared.clone()));
     tokio::spawn(crate::bugs::provoke(sim.clone()));
     let all = async {

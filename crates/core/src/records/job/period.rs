@@ -38,6 +38,8 @@ impl Period {
     /// The period that a start at this time begins.
     pub(super) fn next(self, at_ms: u64, period_ms: u64) -> Self {
         let missed = at_ms.saturating_add(period_ms / EARLY).saturating_sub(self.due_ms) / period_ms;
+        #[cfg(kunci_inject)]
+        let missed = if crate::injected::is(crate::injected::Bug::JobCatchesUp) { 0 } else { missed };
         let due_ms = self.due_ms.saturating_add(missed * period_ms).saturating_add(period_ms);
         let tolerance_ms = period_ms / Self::TOLERANCE;
         // A schedule that lies at the border must not fall on the other side of it by chance. So the border makes room for a start
@@ -49,6 +51,12 @@ impl Period {
         let is_equal = shift_ms.min(period_ms - shift_ms) <= tolerance_ms;
         // Early starts move nothing, or many interval timers together would shorten the period.
         let is_late = self.late_ms(period_ms).max(next.late_ms(period_ms)) > tolerance_ms;
+        #[cfg(kunci_inject)]
+        let (is_equal, is_late) = if crate::injected::is(crate::injected::Bug::JobPeriodFromLastStart) {
+            (true, true)
+        } else {
+            (is_equal, is_late)
+        };
         if is_equal && is_late { Self::first(at_ms, period_ms) } else { next }
     }
 

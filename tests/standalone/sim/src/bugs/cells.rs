@@ -126,6 +126,7 @@ pub(super) fn with_federation(plan: &mut Plan, cells: CellsPlan) {
         requires_access: false,
         has_keys: false,
         has_znodes: false,
+        has_jobs: false,
         sessions: None,
         upgrades: false,
         cells: Some(cells),

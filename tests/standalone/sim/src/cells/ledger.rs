@@ -14,7 +14,7 @@ use crate::invariants::asked_mode;
 use crate::plan::CellRecovery;
 use crate::report::FederationStep;
 use crate::simulation::Simulation;
-use crate::workload::{SeenKey, now_us};
+use crate::workload::{JOBS, SeenKey, now_us};
 use kunci_core::access::AccessState;
 use kunci_core::cell::{CellNumber, CellStanding, CellStep};
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
@@ -64,6 +64,8 @@ pub(crate) struct CellLedger {
     sealed_ages_ms: BTreeMap<u64, u64>,
     /// The times in which a quarter had to be closed, because its owner lacked its history.
     closed: BTreeMap<Quarter, Vec<CellTenure>>,
+    /// When each quarter last lost its history, or came back without it, in µs.
+    history_lost_us: BTreeMap<Quarter, u64>,
     /// When the operator accepted that the counter may begin again, in µs.
     pub(crate) counter_resets_us: Vec<u64>,
     changes: Option<broadcast::Sender<OwnerChange>>,
@@ -177,6 +179,11 @@ impl CellLedger {
             .is_some_and(|last| last.until_us.is_some())
     }
 
+    /// When the history of a name was last lost with a cell, in µs.
+    pub(crate) fn history_lost_us(&self, name: &str) -> Option<u64> {
+        self.history_lost_us.get(&quarter_of(name)).copied()
+    }
+
     pub(super) fn last_loss_us(&self) -> Option<u64> {
         self.clusters.values().filter_map(|cluster| cluster.lost_us).max()
     }
@@ -203,6 +210,7 @@ impl CellLedger {
             self.give_up(sim, quarter);
             self.end_closure(sim, quarter);
             self.forget_contents(quarter, now_us(sim));
+            self.history_lost_us.insert(quarter, now_us(sim));
         }
     }
 
@@ -241,6 +249,7 @@ impl CellLedger {
             if self.arrive(sim, *quarter, table, is_inherited) {
                 self.forget_keys(sim, *quarter);
                 after_loss.insert(*quarter);
+                self.history_lost_us.insert(*quarter, now_us(sim));
             }
             let is_whole = gained.iter().filter(|other| other.0 == quarter.0).count() == 4;
             steps.extend(self.gain(sim, *quarter, is_whole).map(|step| (quarter.0, step)));
@@ -348,6 +357,8 @@ impl CellLedger {
             }
             // A waiter that a drain sends away is forgotten.
             ResourceChange::Dropped => {}
+            // So is a standby that has nothing left to do.
+            ResourceChange::Cancelled if resource.as_str().starts_with(JOBS) => {}
             _ => {
                 self.ended.insert(
                     request.clone(),

@@ -5,7 +5,8 @@ use kunci_types::{ResourceName, slot_of};
 use std::sync::LazyLock;
 
 /// The namespaces of the HTTP and native clients, and one that nobody uses, which moves at once.
-pub(super) const OF_LEASES: [&str; 8] = ["held", "hot", "idle", "kept", "late", "long", "many", "own"];
+pub(super) const OF_LEASES: [&str; 9] =
+    ["held", "hot", "idle", "jobs", "kept", "late", "long", "many", "own"];
 /// The further namespaces of the Redis and etcd clients.
 pub(super) const OF_KEYS: [&str; 4] = ["counters", "keys", "queue", "store"];
 /// Those of the ZooKeeper clients.

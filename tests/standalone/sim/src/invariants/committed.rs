@@ -5,6 +5,7 @@
 //! nothing.
 
 use crate::simulation::Simulation;
+use crate::workload::JOBS;
 use kunci_core::RequestKey;
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_core::key::KeySelection;
@@ -75,7 +76,7 @@ impl CommittedHistory {
         Self { by_revision, times_ms, policy_changes, gaps, closures, last: last.unwrap_or(0) }
     }
 
-    /// The event of a revision. The outer `None` is a gap; the inner one an event that isn't about a resource.
+    /// The event of a revision. The outer `None` is a gap; the inner one an event that isn't about a resource, or is about a job.
     pub(super) fn at(&self, revision: u64) -> Option<Option<&CommittedEvent>> {
         self.by_revision.get(&revision).map(Option::as_ref)
     }
@@ -175,6 +176,9 @@ fn happened(event: &Event) -> Option<CommittedEvent> {
     let EventKind::Resource { resource, owner, mode, change, requester, .. } = &event.kind else {
         return None;
     };
+    if resource.as_str().starts_with(JOBS) {
+        return None;
+    }
     let (request, key) = match requester {
         Requester::Request { request, .. } => (Some(request.clone()), None),
         Requester::Key(_) => (None, event.of_key(&KeySelection::One(resource.clone()))),

@@ -43,6 +43,8 @@ impl LockTable {
                     self.store.set_key(&key.name.clone(), Some(&Arc::new(key)));
                 }
             }
+            #[cfg(kunci_inject)]
+            ShardRecord::Job(_) if crate::injected::is(crate::injected::Bug::JobStaysInMove) => {}
             ShardRecord::Job(mut job) => {
                 (job.seen.0, job.forget_at) = (self.now(), self.own_time(job.forget_at, part.now));
                 self.store.put_job(if is_after_loss { job.restored(self.now()) } else { job });
