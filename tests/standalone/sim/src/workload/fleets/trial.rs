@@ -162,13 +162,15 @@ fn broken_by_crontab(starts: &[&SeenStart], is_served: bool) -> Option<&'static 
     let success =
         with(StartOutcome::Succeeded).chain(with(StartOutcome::Unrecorded)).map(|run| run.answered).min();
     let told = refused("done").count() + if successes == 0 { refused("attempts_used").count() } else { 0 };
+    // The job learns its schedule from two periods. Until then a start may be late in its period, which ends the standbys' wait.
+    let is_cut_short = !is_served || refused("timed_out").any(|start| start.number == 1);
     let checks = [
         ("job_one_success", successes <= 1),
         ("job_attempts", runs <= ATTEMPTS as usize),
         ("job_period_lost", runs > 0 || !is_served),
         ("job_done", refused("done").all(|start| success.is_some_and(|granted| granted < start.answered))),
-        ("job_taken_over", success.is_some() || runs == ATTEMPTS as usize || !is_served),
-        ("job_standbys_leave", runs + told == starts.len() || !is_served),
+        ("job_taken_over", success.is_some() || runs == ATTEMPTS as usize || is_cut_short),
+        ("job_standbys_leave", runs + told == starts.len() || is_cut_short),
     ];
     checks.into_iter().find(|(_, holds)| !holds).map(|(property, _)| property)
 }
