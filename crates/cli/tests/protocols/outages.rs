@@ -24,6 +24,9 @@ fn a_wait_outlasts_an_outage_and_says_so_once() {
         until_queued(&server, waiters.len());
     }
 
+    // A client that no server has ever answered gives up, since its address may be wrong.
+    waiters[1].until_said("waiting for r");
+
     // That is longer than the 10 s for which other requests are repeated.
     server = server.restarted(Duration::from_secs(12));
 
