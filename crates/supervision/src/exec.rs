@@ -50,7 +50,7 @@ pub enum ExecError {
     NotStarted(io::Error),
     /// The lock was lost, or processes of the command are left. The user was told.
     Lost,
-    /// The command has exited with 0, but others of its processes had to be ended. The user was told.
+    /// The command has exited with 0, but others of its processes had to be ended, or it is a job that was told to stop. The user was told.
     CutShort,
     /// The job has succeeded, but the cluster hasn't confirmed that. The text says so, and why.
     Unrecorded(String),
@@ -84,7 +84,7 @@ impl LockedCommand<'_> {
             leftovers: &mut leftovers,
             output,
         };
-        let ExecOutcome { is_lost, proof } = supervisor.run(alarm).await;
+        let ExecOutcome { is_lost, was_told_to_stop, proof } = supervisor.run(alarm).await;
 
         if matches!(tree.killed(), Some(KillCause::ReaperDied(_))) {
             output.write("the command's reaper has died, so the command got KILL");
@@ -95,9 +95,15 @@ impl LockedCommand<'_> {
         }
         let result = match (tree.failure(), tree.ended()) {
             (Some(error), _) => Err(ExecError::NotStarted(error)),
-            (None, Some(end)) if !is_lost && proof.is_some() => {
-                leftovers.judge(end).ok_or(ExecError::CutShort)
-            }
+            (None, Some(end)) if !is_lost && proof.is_some() => match leftovers.judge(end) {
+                Some(CommandEnd::Code(0)) if is_job && was_told_to_stop => {
+                    output.write(
+                        "the command has exited with 0 after it was told to stop, so the job isn't done",
+                    );
+                    Err(ExecError::CutShort)
+                }
+                end => end.ok_or(ExecError::CutShort),
+            },
             (None, _) => Err(ExecError::Lost),
         };
         tree.dismiss();

@@ -32,6 +32,8 @@ pub enum ScheduleError {
     Attempts(u64),
     /// The lock isn't exclusive.
     NotExclusive,
+    /// The lock has this many resources. Jobs that shared one of them would pass for each other.
+    Resources(usize),
 }
 
 impl Schedule {
@@ -67,7 +69,11 @@ impl Schedule {
                 Self::Every { period_ms, attempts: attempts.ok_or(ScheduleError::Attempts(found))? }
             }
         };
-        if locks.mode().is_exclusive() { Ok(Some(schedule)) } else { Err(ScheduleError::NotExclusive) }
+        match locks.resources().len() {
+            _ if !locks.mode().is_exclusive() => Err(ScheduleError::NotExclusive),
+            1 => Ok(Some(schedule)),
+            found => Err(ScheduleError::Resources(found)),
+        }
     }
 
     /// The period or the time, in ms.
@@ -112,6 +118,10 @@ impl fmt::Display for ScheduleError {
             Self::NotExclusive => {
                 f.write_str("a job has one holder: ask for neither a shared lock nor permits")
             }
+            Self::Resources(found) => write!(
+                f,
+                "a job has {found} resources: expected one, which is its name; take further locks inside the job"
+            ),
         }
     }
 }

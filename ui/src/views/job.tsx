@@ -14,7 +14,7 @@ const EVERY_MS = 1_000;
 const ATTENTION: Record<string, string> = {
   failed: "Its last run has failed, and no run has succeeded since.",
   hanging: "Its run has lasted for longer than its period. No other run can begin until that one ends.",
-  overdue: "No host has started it, although it has been due for more than half a period.",
+  overdue: "A run is missing. Either no host starts the job, or another holder of its resource is in the way.",
 };
 
 export function JobView({ resource }: { resource: string }) {

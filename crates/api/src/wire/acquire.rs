@@ -33,16 +33,17 @@ pub struct AcquireArguments {
     pub schedule: Option<Schedule>,
 }
 
-/// The field that a bad schedule is blamed on, of those for the period, the attempts, the time and the mode.
+/// The field that a bad schedule is blamed on, of those for the period, the attempts, the time, the mode and the resources.
 pub(super) const fn schedule_field(
     error: ScheduleError,
-    [every, attempts, at_least, mode]: [&str; 4],
+    [every, attempts, at_least, mode, resources]: [&str; 5],
 ) -> &str {
     match error {
         ScheduleError::NoPeriod => every,
         ScheduleError::AttemptsWithoutPeriod | ScheduleError::Attempts(_) => attempts,
         ScheduleError::Both | ScheduleError::NoTime => at_least,
         ScheduleError::NotExclusive => mode,
+        ScheduleError::Resources(_) => resources,
     }
 }
 
@@ -142,7 +143,7 @@ macro_rules! acquire_request {
                 let schedule = Schedule::new(&locks, self.every_ms, self.attempts, self.at_least_ms);
                 Ok(AcquireArguments {
                     schedule: schedule.map_err(|error| Invalid::Value {
-                        field: schedule_field(error, ["everyMs", "attempts", "atLeastMs", "mode"]).to_owned(),
+                        field: schedule_field(error, ["everyMs", "attempts", "atLeastMs", "mode", "resources"]).to_owned(),
                         text: error.to_string(),
                     })?,
                     locks,

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedJobBody {
-    /// The job's resource; of several, the first in order of name.
+    /// The job's resource, which is its name.
     pub resource: String,
     /// `done`, `running`, `due`, `failed`, `hanging` or `overdue`.
     pub state: String,

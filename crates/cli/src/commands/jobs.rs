@@ -27,7 +27,7 @@ letters needs attention:
   due       the next start runs the job
   FAILED    the last run has failed
   HANGING   the current run has outlasted its period
-  OVERDUE   no host has started the job, half a period after it was due
+  OVERDUE   no run has begun, half a period after one was due
 
 The exit code is 0 even if a job needs attention. You need the right `read`.
 

@@ -3,6 +3,7 @@
 use crate::protocols::wrappers::{SLEEPER, Wrapped};
 use kunci_harness::processes::Ran;
 use kunci_harness::server::{Server, exec, finish, kunci, run, signal, until};
+use std::path::Path;
 use std::process::Child;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ const STANDING_BY: [&str; 4] =
 
 /// A run of the job `r`, which exits with the code that is written to its file `code`.
 fn begin_run(server: &Server, options: &str) -> Wrapped {
-    let script = "echo $$ > pids; until [ -s code ]; do sleep 0.01; done; exit $(< code)";
+    let script = "echo $PPID > pids; until [ -s code ]; do sleep 0.01; done; exit $(< code)";
     let wrapped = Wrapped::start(server, &format!("exec r {options}"), script);
     wrapped.numbers("pids", 1);
     wrapped
@@ -73,6 +74,20 @@ fn a_standby_takes_over_from_a_machine_that_has_died() {
 }
 
 #[test]
+fn a_standby_takes_over_from_a_run_that_has_stopped_cleanly_when_it_was_told_to() {
+    let server = Server::start();
+    let script = "trap 'exit 0' TERM; echo $$ > pids; read -t 600 <> <(:)";
+    let first = Wrapped::start(&server, "exec r --every 1d --signal-to command", script);
+    first.numbers("pids", 1);
+    let second = stand_by(&server, "native", "--every 1d", 1);
+
+    signal(first.process.id(), "TERM");
+
+    assert_not_run(&finish(first.process), 76, "told to stop, so the job isn't done");
+    assert_quiet_success(&finish(second), "sent\n");
+}
+
+#[test]
 fn a_job_that_does_not_stand_by_exits_with_0_only_when_it_is_done() {
     let server = Server::start();
     let first = begin_run(&server, "--every 1d");
@@ -128,8 +143,9 @@ fn a_job_without_attempts_fails_until_it_is_opened() {
     finish(first.process);
     assert_not_run(&finish(second), 75, "only attempt in this period has failed; `kunci open RESOURCE`");
     server.done("open r");
-    let codes = [(); 4].map(|()| run(&mut exec(&server, "r", "--every 1d", "exit 9")).code);
-    assert_eq!(codes, [9, 9, 9, 75].map(Some));
+    let fail = |name| run(&mut exec(&server, name, "--every 1d", "exit 9")).code;
+    assert_eq!(["r"; 2].map(fail), [9, 75].map(Some), "the period keeps its one attempt");
+    assert_eq!(["other"; 4].map(fail), [9, 9, 9, 75].map(Some));
 }
 
 #[test]
@@ -160,10 +176,10 @@ fn a_success_that_is_not_recorded_is_said_and_is_no_exit_code_0() {
 fn term_ends_the_report_of_a_success() {
     let server = Server::start();
     let first = begin_run(&server, "--every 1d --ttl 1h");
-    let command = first.numbers("pids", 1)[0];
+    let reaper = first.numbers("pids", 1)[0];
     signal(server.pid(), "KILL");
     end_run(&first, 0);
-    until("the command has ended", || !kunci_harness::processes::is_alive(command));
+    until("exec has seen the command end", || !Path::new(&format!("/proc/{reaper}")).exists());
 
     let mut process = first.process;
     until("exec ends", || {
@@ -192,6 +208,8 @@ fn a_bad_schedule_is_refused_with_what_to_write() {
         ("--every 1m --attempts 1001", 2, "expected 1 to 1000"),
         ("--every 1m --shared", 2, "leave out --shared"),
         ("--at-least 1m --permits 1/2", 2, "leave out --shared and --permits"),
+        ("other --every 1m", 2, "a job has 2 resources: expected one"),
+        ("other --at-least 1m", 2, "take further locks inside the job"),
         ("--every 11m", 77, "--every is 11m00s, expected at most 10m00s"),
         ("--skip-ok --at-least 11m", 77, "--at-least is 11m00s, expected at most 10m00s"),
     ] {

@@ -90,7 +90,7 @@ pub(crate) struct CurrentRun {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Job {
     pub(crate) name: ResourceName,
-    /// That of the newest start.
+    /// That of the newest start, with the fewest attempts that a start of this period has named.
     pub(crate) schedule: Schedule,
     /// Without a period in the schedule, this is the time from the last grant.
     pub(crate) period: Period,
@@ -159,6 +159,10 @@ impl Job {
         }
         if at_ms >= job.opens_at_ms() {
             job.begin_period(at_ms, revision);
+        } else if let (Schedule::Every { attempts, .. }, Some(earlier)) =
+            (&mut job.schedule, self.schedule.attempts())
+        {
+            *attempts = earlier.min(*attempts);
         }
         if !job.is_done {
             (job.seen, job.forget_at) = ((now, at_ms), now.plus_ms(kept_ms(schedule)));

@@ -128,7 +128,7 @@ impl LockTable {
     }
 
     /// As [`Self::hand_off_from`], but leaves all queues to the next entries.
-    pub(crate) fn plan_hand_offs_from(&mut self, from: &str) {
+    fn plan_hand_offs_from(&mut self, from: &str) {
         if self.head.pending_hand_off.as_ref().is_none_or(|pending| from < pending.as_str()) {
             self.head.pending_hand_off = Some(ResourceName::from_log(from));
         }

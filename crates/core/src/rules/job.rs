@@ -1,6 +1,6 @@
 //! Decides which start of a job runs, which stand by, and when the job is done.
 //!
-//! A run is an ordinary lease and a standby an ordinary waiter, so runs never overlap. A success also leaves the delay of a release
+//! A run is an ordinary lease of one resource and a standby an ordinary waiter, so runs never overlap. A success also leaves the delay of a release
 //! with a closing time, which keeps other clients out. Starts go by the job's record instead, since that delay counts in cluster time.
 //!
 //! Invariants:
@@ -20,7 +20,6 @@ use crate::rules::effects::Effects;
 use crate::rules::wait::WaitFailure;
 use crate::state::table::LockTable;
 use alloc::vec::Vec;
-use core::slice;
 use kunci_types::{ClientNetwork, CloseFor, ClusterTime, FencingToken, ResourceName, ResourceScope};
 
 /// How long a record that is due to be forgotten stays, if its job has a run or a standby.
@@ -62,13 +61,8 @@ impl LockTable {
                 again_in_ms: delay.until.ms_since(self.now()),
             }));
         }
-        if let Some(closed) =
-            acquire.locks.resources().iter().find(|one| self.head.closures.over(one).is_some())
-        {
-            return Err(AcquireRefusal::Blocked {
-                resource: closed.clone(),
-                by: self.view().obstacle(closed),
-            });
+        if self.head.closures.over(name).is_some() {
+            return Err(AcquireRefusal::Blocked { resource: name.clone(), by: self.view().obstacle(name) });
         }
         if is_new {
             self.check_room_for_job(name, source).map_err(AcquireRefusal::OverLimit)?;
@@ -106,9 +100,7 @@ impl LockTable {
     }
 
     fn standbys_of(&self, name: &ResourceName) -> impl Iterator<Item = &Waiter> {
-        let is_standby =
-            move |waiter: &&Waiter| waiter.role == WaiterRole::Standby && waiter.terms.locks.first() == name;
-        self.waiters_at(name).filter(is_standby)
+        self.waiters_at(name).filter(|waiter| waiter.role == WaiterRole::Standby)
     }
 
     /// Counts the lease that a start has just got as a run.
@@ -208,10 +200,6 @@ impl LockTable {
         let standbys: Vec<_> = self.standbys_of(name).filter(|standby| is_meant(standby)).cloned().collect();
         for standby in standbys {
             self.end_wait(effects, &standby, WaitFailure::Job(refusal));
-            // It may have held up the waiters of its further resources.
-            if let [_, further, ..] = standby.terms.locks.resources() {
-                self.plan_hand_offs_from(further.as_str());
-            }
         }
     }
 
@@ -236,10 +224,7 @@ impl LockTable {
         let delay =
             job.last_success.as_ref().and_then(|last| self.store.holding(name, last.run.token)).cloned();
         self.store.remove_job(name);
-        for opened in delay.as_ref().map_or(slice::from_ref(name), |delay| delay.terms.locks.resources()) {
-            let scope = ResourceScope::Resource(opened.clone());
-            self.add_event(effects, EventKind::Opened { scope, id: None });
-        }
+        self.add_event(effects, EventKind::Opened { scope: ResourceScope::Resource(name.clone()), id: None });
         if let Some(delay) = delay {
             self.store.set_holding(&delay.terms.locks, delay.token, None);
             self.hand_off(effects, &delay.terms.locks);

@@ -54,6 +54,8 @@ pub(super) struct Supervisor<'a, 'b> {
 pub(super) struct ExecOutcome {
     /// Whether the lock was lost while the command ran.
     pub(super) is_lost: bool,
+    /// Whether TERM, INT or QUIT came meanwhile.
+    pub(super) was_told_to_stop: bool,
     /// `None` if processes are left that KILL didn't end or didn't reach.
     pub(super) proof: Option<ProcessesEnded>,
 }
@@ -189,7 +191,8 @@ impl Supervisor<'_, '_> {
                 return None;
             }
         }
-        Some(ExecOutcome { is_lost: progress.lost.is_some(), proof })
+        let was_told_to_stop = progress.was_asked_to_end || progress.was_interrupted;
+        Some(ExecOutcome { is_lost: progress.lost.is_some(), was_told_to_stop, proof })
     }
 
     fn report_survivors(&self, progress: &mut ExecProgress) {

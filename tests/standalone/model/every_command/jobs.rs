@@ -22,7 +22,8 @@ impl RandomHistory {
         // Now and then the clock is off.
         let jump_ms = random.sometimes(20, || random.below(2 * HOUR_MS)).unwrap_or(HOUR_MS);
         let job = Some(JobStart { schedule, time_of_day_ms: self.wall_time().as_ms() + jump_ms - HOUR_MS });
-        (acquire.locks.mode().is_exclusive() && acquire.lasts == LeaseLasts::ForTtl)
+        let is_one_lock = acquire.locks.mode().is_exclusive() && acquire.locks.resources().len() == 1;
+        (is_one_lock && acquire.lasts == LeaseLasts::ForTtl)
             .then_some(Command::Acquire(Acquire { job, ..acquire }))
     }
 

@@ -165,7 +165,10 @@ fn schedule(
     kunci_types::Schedule::new(locks, every.transpose()?, attempts.transpose()?, at_least.transpose()?)
         .map_err(|error| {
             value(
-                crate::wire::acquire::schedule_field(error, ["every", "attempts", "at_least", "mode"]),
+                crate::wire::acquire::schedule_field(
+                    error,
+                    ["every", "attempts", "at_least", "mode", "also"],
+                ),
                 &error,
             )
         })

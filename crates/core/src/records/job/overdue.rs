@@ -1,4 +1,4 @@
-//! When a job that gets no start needs attention. One that runs only on weekdays must page nobody at the weekend.
+//! When a job that has no run needs attention. One that runs only on weekdays must page nobody at the weekend.
 
 use super::{DAY_MS, HOUR_MS, Job, Period};
 use core::ops::{Range, RangeInclusive};
@@ -20,8 +20,21 @@ impl Job {
         }
     }
 
+    /// Whether a job that has no run should have had one by this time.
+    pub(crate) fn is_overdue(&self, at_ms: u64) -> bool {
+        self.is_kept_from_running(at_ms) || self.overdue_at_ms().is_some_and(|overdue_ms| at_ms > overdue_ms)
+    }
+
+    /// Starts move the due time on even if an ordinary lock is in their way, so only the last success shows that.
+    fn is_kept_from_running(&self, at_ms: u64) -> bool {
+        let Some(period_ms) = self.schedule.every_ms().filter(|_| !self.is_done) else { return false };
+        self.last_success
+            .as_ref()
+            .is_none_or(|last| at_ms.saturating_sub(last.ended_ms) > period_ms + period_ms / 2)
+    }
+
     /// Half a period after the first start that must not be missing. `None` for a job without a period.
-    pub(crate) fn overdue_at_ms(&self) -> Option<u64> {
+    fn overdue_at_ms(&self) -> Option<u64> {
         let (period_ms, due_ms) = (self.schedule.every_ms()?, self.period.due_ms);
         let in_week_ms = due_ms % WEEK_MS;
         let may_rest = OF_WEEKDAYS.contains(&period_ms)

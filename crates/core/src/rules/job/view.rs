@@ -17,7 +17,7 @@ pub enum JobState {
     Failed,
     /// Its run has outlasted its period.
     Hanging,
-    /// A start is missing.
+    /// A start is missing, or the starts get no run.
     Overdue,
 }
 
@@ -96,7 +96,7 @@ impl View<'_> {
             Some(run) if has_period && at_ms > run.due_ms => JobState::Hanging,
             Some(_) => JobState::Running,
             None if token(&job.last_failure) > token(&job.last_success) => JobState::Failed,
-            None if job.overdue_at_ms().is_some_and(|overdue_ms| at_ms > overdue_ms) => JobState::Overdue,
+            None if job.is_overdue(at_ms) => JobState::Overdue,
             None if job.is_done && (at_ms < job.period.due_ms || !has_period) => JobState::Done,
             None => JobState::Due,
         }
