@@ -71,9 +71,9 @@ class RunOnceTest extends WithServer {
   }
 
   @Test
-  void aJobOnSeveralResourcesHasTheNameOfTheFirst() throws Exception {
-    assertTrue(client.locks(List.of("s", "r")).every(HOUR).runOnce(lock -> {}));
-    assertFalse(request.every(HOUR).runOnce(MUST_NOT_RUN));
+  void aJobOnSeveralResourcesIsRefused() {
+    LockRequest job = client.locks(List.of("s", "r")).every(HOUR);
+    assertInvalid("a job has 2 resources", () -> job.runOnce(MUST_NOT_RUN));
   }
 
   @Test
