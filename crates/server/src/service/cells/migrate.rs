@@ -114,12 +114,19 @@ impl Service {
     /// Fails if this cell may have jobs, and the target can't take them. After the seal, the names would wait for its upgrade.
     pub(super) async fn check_level_of(&self, target: CellNumber) -> Result<(), Box<Problem>> {
         let needed = FeatureLevel::JOBS;
-        if self.replica.local_view(LockTable::feature_level).value < needed {
+        let cluster = self.federation().and_then(|view| view.cell(target).map(|cell| cell.cluster));
+        let fit = || self.cell.fit_for_jobs.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.replica.local_view(LockTable::feature_level).value < needed
+            || cluster.is_some_and(|cluster| fit().contains(&cluster))
+        {
             return Ok(());
         }
         let found = match self.ask_cell(target, CellQuestion::Level, Vec::new()).await {
             Ok(level) => match level.as_ref().try_into().map_or(0, u32::from_be_bytes) {
-                level if level >= needed.get() => return Ok(()),
+                level if level >= needed.get() => {
+                    fit().extend(cluster);
+                    return Ok(());
+                }
                 level => format!("is at level {level}"),
             },
             Err(problem) => format!("doesn't say its level ({})", problem.detail),
