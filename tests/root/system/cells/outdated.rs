@@ -132,7 +132,8 @@ fn a_root_that_began_at_feature_level_7_closes_the_names_that_its_backup_lacks()
     let eu = lone_node(directory.path(), "eu", &[]);
     exits(0, &mut at(&eu, "cluster init --open"));
     let join = format!("cells join eu {}", eu.http());
-    for words in [&join, "cells assign moved eu", "backup save backup", "cells assign moved root"] {
+    let raise = "cluster raise-level --yes";
+    for words in [&join, "cells assign moved eu", "backup save backup", raise, "cells assign moved root"] {
         exits(0, &mut at(&root, words));
     }
     drop(root);
