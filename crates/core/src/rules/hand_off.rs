@@ -123,15 +123,10 @@ impl LockTable {
     /// Serves the queues of all resources whose names are `from` or later. If they are too many for one entry, the next entries
     /// continue. New requests can't overtake the waiters meanwhile, since the waiters are first in their queues.
     pub(crate) fn hand_off_from(&mut self, effects: &mut Effects, from: &str) {
-        self.plan_hand_offs_from(from);
-        self.continue_hand_offs(effects);
-    }
-
-    /// As [`Self::hand_off_from`], but leaves all queues to the next entries.
-    fn plan_hand_offs_from(&mut self, from: &str) {
         if self.head.pending_hand_off.as_ref().is_none_or(|pending| from < pending.as_str()) {
             self.head.pending_hand_off = Some(ResourceName::from_log(from));
         }
+        self.continue_hand_offs(effects);
     }
 
     pub(crate) fn continue_hand_offs(&mut self, effects: &mut Effects) {
