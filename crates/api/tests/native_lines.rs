@@ -471,13 +471,7 @@ fn an_outcome() -> impl Strategy<Value = Outcome> {
                 queue_length,
                 ..ListedBody::default()
             };
-            Outcome::Status(Box::new(StatusBody {
-                status,
-                holders: Vec::new(),
-                revision: None,
-                caller: None,
-                address: None,
-            }))
+            Outcome::Status(Box::new(StatusBody { status, ..StatusBody::default() }))
         }),
         (name(60), some_text()).prop_map(|(leader, request_id)| Outcome::Moved { leader, request_id }),
         (any::<u32>(), some_text(), some_text(), some_text()).prop_map(|(version, cluster, leader, mode)| {

@@ -36,7 +36,7 @@ use kunci_core::{FeatureLevel, LockTable, RequestKey};
 use kunci_process::BoxedStream;
 use kunci_process::timeout;
 use kunci_transport::{CallsFrom, ClusterId, EndpointGuard, PeerConnection, Purpose};
-use kunci_types::{NodeId, RaftTerm, ReplicationMode, ResourceName, Revision, SessionId};
+use kunci_types::{NodeId, RaftTerm, ReplicationMode, ResourceName, Revision, SessionId, WallTime};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -198,6 +198,11 @@ impl Replica {
     /// The last `limit` kept events of a resource and of the closures (maintenance blocks) that cover it, oldest first.
     pub async fn history(&self, resource: &ResourceName, limit: usize) -> Vec<Event> {
         self.parts.machine.events.history(resource, limit).await
+    }
+
+    /// The leader's time of day at the event with this revision, while that event is kept. The audit log has the same time.
+    pub fn wall_time_of(&self, revision: Revision) -> Option<WallTime> {
+        self.parts.machine.events.wall_time_of(revision)
     }
 
     pub fn node_id(&self) -> NodeId {

@@ -222,7 +222,7 @@ impl Machine {
         }
         self.holders.tell(&events, &sessions);
         self.holders.follow_moved(&moved_away);
-        self.events.add(&events);
+        self.events.add(&events, entry.provenance.wall());
         let is_of_other_leader = is_new && id.leader_id.term != self.own_term.load(Ordering::Relaxed);
         match &self.observer {
             Some(observer) if is_of_other_leader && !observer.sees_other_leaders() => {

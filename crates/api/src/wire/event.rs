@@ -15,6 +15,11 @@ pub struct EventBody {
     pub revision: u64,
     /// Cluster time at which it took effect, in ms since the cluster's first log entry.
     pub cluster_time_ms: u64,
+    /// The leader's wall clock when it took effect (RFC 3339, UTC), for people. The audit log has the same time. Left out if
+    /// the node doesn't know it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, format = DateTime)]
+    pub wall_time: Option<String>,
     /// What happened: `queued`, `granted`, `changed`, `released`, `expired`, `forced`, `abandoned`, `transferred`,
     /// `timed_out`, `cancelled`, `dropped`, `closed`, `opened`, `policy_changed`, `access_changed` or `revision_raised`; also
     /// the name of the Server-Sent Event.
@@ -87,7 +92,7 @@ pub struct HistoryBody {
     pub resource: String,
     /// The events, oldest first.
     pub events: Vec<EventBody>,
-    /// The cluster time of this response, in ms since the cluster's first log entry. Subtract an event's time to get its age.
+    /// The cluster time of this response, in ms since the cluster's first log entry. It stands still while no node leads.
     pub cluster_time_ms: u64,
     /// The newest revision that this history covers.
     pub revision: u64,

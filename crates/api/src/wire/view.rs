@@ -104,6 +104,7 @@ pub struct ListedBody {
 
 /// The status of one resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct StatusBody {
     /// Who holds the resource, and how many wait.
     #[serde(flatten)]
@@ -116,6 +117,13 @@ pub struct StatusBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub address: Option<String>,
+    /// If the lease has several resources: how many, this one included. They all pass on when the lease ends.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub resource_count: Option<u64>,
+    /// With `resourceCount`: the lease's other resources, without those that the caller may not read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_resources: Vec<String>,
     /// With `mode`: the current leases, oldest first, 100 at most.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holders: Vec<HolderBody>,

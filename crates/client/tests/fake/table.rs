@@ -326,13 +326,7 @@ impl Table {
                 ..ListedBody::default()
             },
         };
-        Outcome::Status(Box::new(StatusBody {
-            status,
-            holders: Vec::new(),
-            revision: None,
-            caller: None,
-            address: None,
-        }))
+        Outcome::Status(Box::new(StatusBody { status, ..StatusBody::default() }))
     }
 }
 

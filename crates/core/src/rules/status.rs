@@ -115,6 +115,13 @@ impl View<'_> {
         leases.chain(key).take(limit).collect()
     }
 
+    /// The other resources of the lease that holds `resource`, in order of name. Only an exclusive lease can have any.
+    pub fn held_with(&self, resource: &ResourceName) -> Vec<ResourceName> {
+        let lease = self.store.holdings(resource).and_then(Holdings::oldest_lease);
+        let all = lease.into_iter().flat_map(|lease| lease.terms.locks.resources());
+        all.filter(|name| *name != resource).cloned().collect()
+    }
+
     /// The waiters of `resource`, in order of place.
     pub fn queue(&self, resource: &ResourceName) -> Vec<WaiterView> {
         let requests = self.store.queue(resource).into_iter().flat_map(|queue| queue.all.values());

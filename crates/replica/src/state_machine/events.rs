@@ -5,7 +5,7 @@
 
 use kunci_core::event::{Event, EventKind};
 use kunci_core::view::ClosureView;
-use kunci_types::{ResourceName, Revision};
+use kunci_types::{ResourceName, Revision, WallTime};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
@@ -39,6 +39,8 @@ pub(crate) struct Events {
 #[derive(Debug)]
 struct Ring {
     events: VecDeque<Event>,
+    /// For each of `events`, the time of day that the leader wrote into its log entry.
+    wall_times: VecDeque<Option<WallTime>>,
     /// The ring has the events after this revision.
     after: Revision,
     value_bytes: usize,
@@ -56,6 +58,7 @@ impl Events {
     pub(crate) fn new(revision: Revision) -> Arc<Self> {
         let ring = Mutex::new(Ring {
             events: VecDeque::new(),
+            wall_times: VecDeque::new(),
             after: revision,
             value_bytes: 0,
             phase: RingPhase::Open,
@@ -67,28 +70,33 @@ impl Events {
     pub(crate) fn reset(&self, revision: Revision) {
         let mut ring = self.ring();
         ring.events.clear();
+        ring.wall_times.clear();
         ring.value_bytes = 0;
         ring.after = revision;
         drop(ring);
         self.newest.send_replace(revision);
     }
 
-    pub(crate) fn add(&self, events: &[Event]) {
+    /// Adds the events of one log entry, which the leader formed at `wall_time`.
+    pub(crate) fn add(&self, events: &[Event], wall_time: Option<WallTime>) {
         let Some(newest) = events.last().map(|event| event.revision) else { return };
         let mut ring = self.ring();
         let length = ring.events.len();
         if length + events.len() > SMALL_RING_EVENTS {
             ring.events.reserve_exact(EVENTS_MAX - length);
+            ring.wall_times.reserve_exact(EVENTS_MAX - length);
         }
         for event in events {
             ring.value_bytes += event.value_bytes();
             while (ring.events.len() == EVENTS_MAX || ring.value_bytes > VALUE_BYTES_MAX)
                 && let Some(dropped) = ring.events.pop_front()
             {
+                ring.wall_times.pop_front();
                 ring.after = dropped.revision;
                 ring.value_bytes -= dropped.value_bytes();
             }
             ring.events.push_back(event.clone());
+            ring.wall_times.push_back(wall_time);
         }
         drop(ring);
         self.newest.send_replace(newest);
@@ -124,6 +132,14 @@ impl Events {
         }
         events.reverse();
         events
+    }
+
+    /// The time of day of the event with this revision, while that event is kept.
+    pub(crate) fn wall_time_of(&self, revision: Revision) -> Option<WallTime> {
+        let ring = self.ring();
+        let place = ring.place_after(revision).checked_sub(1)?;
+        ring.events.get(place).filter(|event| event.revision == revision)?;
+        *ring.wall_times.get(place)?
     }
 
     /// Watches from after a revision, or from now on.
@@ -224,19 +240,19 @@ mod tests {
     #[tokio::test]
     async fn a_watch_goes_on_from_a_revision_and_waits_for_more() {
         let events = Events::new(Revision::ZERO);
-        events.add(&[event(1), event(2)]);
+        events.add(&[event(1), event(2)], None);
         let mut watch = events.watch(Revision::new(1)).unwrap();
         assert_eq!(watch.next().await.unwrap().unwrap().revision.get(), 2);
         let later = tokio::spawn(async move { watch.next().await });
         tokio::task::yield_now().await;
-        events.add(&[event(3)]);
+        events.add(&[event(3)], None);
         assert_eq!(later.await.unwrap().unwrap().unwrap().revision.get(), 3);
     }
 
     #[test]
     fn ready_events_are_taken_once_and_in_order() {
         let events = Events::new(Revision::ZERO);
-        events.add(&[1, 2, 5, 6].map(event));
+        events.add(&[1, 2, 5, 6].map(event), None);
         let (mut watch, mut ready) = (events.watch(Revision::new(1)).unwrap(), Vec::new());
         for length in [2, 3, 3] {
             watch.take_ready(&mut ready, 2);
@@ -252,17 +268,27 @@ mod tests {
             .map(|count| Event { kind: kind.clone(), ..event(64 * count) })
             .collect();
         let events = Events::new(Revision::ZERO);
-        events.add(&all);
+        events.add(&all, None);
         for limit in [1, SEARCHED_AT_ONCE, SEARCHED_AT_ONCE + 1, usize::MAX] {
             assert!(events.history(&name, limit).await == all[all.len().saturating_sub(limit)..], "{limit}");
         }
     }
 
     #[test]
+    fn an_event_keeps_the_time_of_its_entry_while_older_ones_are_dropped() {
+        let events = Events::new(Revision::ZERO);
+        let (last, time) = (EVENTS_MAX as u64 + 2, |ms| Some(WallTime::from_ms(ms)));
+        events.add(&[1, 2, 3].map(event), time(10));
+        events.add(&Vec::from_iter((4..=last).map(event)), time(20));
+        let found = [2, 3, 4, last, last + 1].map(|revision| events.wall_time_of(event(revision).revision));
+        assert_eq!(found, [None, time(10), time(20), time(20), None]);
+    }
+
+    #[test]
     fn the_next_event_is_found_from_any_revision_when_revisions_jump() {
         let revisions = [3, 4, 9, 10, 11, 13, 14];
         let events = Events::new(Revision::ZERO);
-        events.add(&revisions.map(event));
+        events.add(&revisions.map(event), None);
         for after in 0..=16 {
             let next = events.ring().next_after(Revision::new(after).unwrap()).unwrap();
             let expected = revisions.into_iter().find(|revision| *revision > after);
@@ -274,7 +300,7 @@ mod tests {
     async fn a_watch_that_falls_behind_the_retained_events_fails_as_compacted() {
         let events = Events::new(Revision::ZERO);
         let mut slow = events.watch(None).unwrap();
-        events.add(&Vec::from_iter((1..=EVENTS_MAX as u64 + 5).map(event)));
+        events.add(&Vec::from_iter((1..=EVENTS_MAX as u64 + 5).map(event)), None);
         let compacted = Compacted { oldest: Revision::new(5).unwrap() };
         let mut ready = Vec::new();
         slow.take_ready(&mut ready, 1);

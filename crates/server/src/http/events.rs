@@ -9,7 +9,7 @@ use crate::http_format::headers::{LAST_EVENT_ID, POSITION};
 use crate::http_format::query::{number, parameters};
 use crate::http_format::request::PeerClosed;
 use crate::routing::cells::events::moved;
-use crate::service::{AdmittedCall, CallSource, Refused, Stamped, event_body};
+use crate::service::{AdmittedCall, CallSource, Refused, Stamped};
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
 use axum::response::{IntoResponse as _, Response};
@@ -230,7 +230,7 @@ impl EventStream {
         if !is_wanted {
             return;
         }
-        let body: EventBody = event_body(event);
+        let body: EventBody = self.context.service.dated_event(event);
         let data = serde_json::to_string(&body).unwrap_or_default();
         // Writing to a `String` can't fail.
         let _ = write!(chunk, "id: {}\nevent: {}\ndata: {data}\n\n", event.revision, body.kind);

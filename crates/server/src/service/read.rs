@@ -6,12 +6,14 @@ use super::key_data::with_data_kind;
 use super::keys::not_done;
 use super::view::{caller_and_address, event_body, holder, listed, waiter};
 use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, core_proof, refusal};
+use crate::wall_clock;
 use kunci_api::wire::{
-    Code, HOLDERS_SHOWN_MAX, HistoryBody, ListBody, ListedBody, PolicyAnswer, PolicyBody, Problem, QueueBody,
-    StatusBody,
+    Code, EventBody, HOLDERS_SHOWN_MAX, HistoryBody, ListBody, ListedBody, PolicyAnswer, PolicyBody, Problem,
+    QueueBody, StatusBody,
 };
 use kunci_core::access::AccessVerdict;
 use kunci_core::command::Proof;
+use kunci_core::event::Event;
 use kunci_core::key::{KeyRefusal, ViewOf};
 use kunci_core::view::{ListedResource, ResourceStatus, View};
 use kunci_process::fair;
@@ -36,29 +38,44 @@ impl Service {
     /// When this node can't confirm that it leads. The same holds for every read in this file.
     pub async fn status(&self, resource: ResourceName, from: &CallSource) -> Outcome<StatusBody> {
         let admitted = self.admit_for(from, CallKind::Status, &resource).await?;
-        // Callers and addresses are for those who could find them in the audit log.
-        let audit = CallKind::SearchAudit.need(ResourceScope::Resource(resource.clone()));
         let with_holders = |table: &View<'_>| {
+            let may = |kind: CallKind, name: &ResourceName| {
+                let need = kind.need(ResourceScope::Resource(name.clone()));
+                let verdict = table.access().verdict(admitted.proven(), &from.credentials, &need);
+                !matches!(verdict, AccessVerdict::Refused(_))
+            };
             let status = shown_status(table, &resource);
             let may_be_many = status.holder.as_ref().is_some_and(|oldest| !oldest.mode.is_exclusive());
             let holders = if may_be_many { table.holders(&resource, HOLDERS_SHOWN_MAX) } else { Vec::new() };
-            let origins = match table.access().verdict(admitted.proven(), &from.credentials, &audit) {
-                AccessVerdict::Refused(_) => Vec::new(),
-                _ => table.holder_origins(&resource, HOLDERS_SHOWN_MAX),
+            // Callers and addresses are for those who could find them in the audit log.
+            let origins = if may(CallKind::SearchAudit, &resource) {
+                table.holder_origins(&resource, HOLDERS_SHOWN_MAX)
+            } else {
+                Vec::new()
             };
-            (may_be_imported(table, &resource), status, holders, origins)
+            let mut others = table.held_with(&resource);
+            let resource_count = (!others.is_empty()).then(|| others.len() as u64 + 1);
+            others.retain(|name| may(CallKind::Status, name));
+            (may_be_imported(table, &resource), status, holders, origins, resource_count, others)
         };
         let answered = self.read_of(&admitted, &resource, with_holders).await?;
         if answered.value.0 {
             return Err(self.refused_at(not_done(self, &KeyRefusal::Importing), &answered));
         }
-        let LogAnswer { value: (_, status, holders, origins), revision, position, .. } = answered;
+        let LogAnswer {
+            value: (_, status, holders, origins, resource_count, others),
+            revision,
+            position,
+            ..
+        } = answered;
         let with_origin = |(number, held)| holder(held, origins.get(number));
         let (caller, address) = caller_and_address(origins.first());
         let body = StatusBody {
             status: listed(ListedResource { resource, status }),
             caller,
             address,
+            resource_count,
+            other_resources: others.iter().map(ToString::to_string).collect(),
             holders: holders.into_iter().enumerate().map(with_origin).collect(),
             revision: Some(revision.get()),
         };
@@ -95,10 +112,8 @@ impl Service {
                 }
                 None => Ok(StatusBody {
                     status: listed(ListedResource { resource, status }),
-                    caller: None,
-                    address: None,
-                    holders: Vec::new(),
                     revision: Some(revision),
+                    ..StatusBody::default()
                 }),
             }
         });
@@ -149,10 +164,8 @@ impl Service {
         let status = listed(ListedResource { resource, status });
         Ok(stamped(&answered, |revision| StatusBody {
             status,
-            caller: None,
-            address: None,
-            holders: Vec::new(),
             revision: Some(revision),
+            ..StatusBody::default()
         }))
     }
 
@@ -192,11 +205,17 @@ impl Service {
         // Events read after the read barrier may be newer than the revision, so those are cut off.
         let mut events = Vec::new();
         for event in self.replica.history(&resource, limit).await {
-            events.extend((event.revision <= answered.revision).then(|| event_body(&event)));
+            events.extend((event.revision <= answered.revision).then(|| self.dated_event(&event)));
             fair::yield_if_due().await;
         }
         let resource = resource.to_string();
         Ok(stamped(&answered, |revision| HistoryBody { resource, events, cluster_time_ms, revision }))
+    }
+
+    /// A kept event as an API body, with its time of day.
+    pub(crate) fn dated_event(&self, event: &Event) -> EventBody {
+        let wall_time = self.replica.wall_time_of(event.revision);
+        EventBody { wall_time: wall_time.map(|time| wall_clock::at_ms(time.as_ms())), ..event_body(event) }
     }
 
     /// One page of the resources whose names begin with `prefix`, after the name `after`.
