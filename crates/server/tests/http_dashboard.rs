@@ -1,8 +1,8 @@
-//! The dashboard as a browser gets it: its files, and what their headers forbid.
+//! The dashboard as a browser gets it: its files, what their headers forbid, and the answers that it depends on.
 
 use kunci_harness::http_node::Node;
 use kunci_harness::virtual_time;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The page is there without Node, asks no other host, and can't be framed.
 #[virtual_time::test]
@@ -54,4 +54,38 @@ async fn the_page_is_only_read() {
         assert_eq!(node.call(method, "/", Value::Null).await.status, 405, "{method}");
     }
     assert!(node.get("/ui/other.js").await.is(404, "not_found"));
+}
+
+#[virtual_time::test]
+async fn a_name_that_a_browser_removes_from_a_path_can_be_sent_in_the_query() {
+    let node = Node::start().await;
+    for name in [".", ".."] {
+        let grant = node.post(&format!("/locks/-/acquire?resource={name}"), json!({"clientId": "a"})).await;
+        assert_eq!(grant.status, 200, "{}", grant.text);
+        let history = node.get(&format!("/locks/-/history?limit=1&resource={name}")).await;
+        assert_eq!(history.body["events"][0]["resource"], name, "{}", history.text);
+    }
+    assert_eq!(node.get("/locks/%2E%2E").await.body["held"], true);
+    assert_eq!(node.get("/locks/-").await.body["held"], false);
+    assert_eq!(node.get("/locks/-?resource=a&resource=b").await.status, 400);
+}
+
+#[virtual_time::test]
+async fn an_event_has_the_same_time_of_day_after_a_restart() {
+    let node = Node::start().await;
+    node.acquire("r", "a").await;
+    let time = async |node: &Node| node.get("/locks/r/history").await.body["events"][0]["wallTime"].clone();
+    let before = time(&node).await;
+    assert!(before.as_str().is_some_and(|time| time.ends_with('Z')), "{before}");
+    assert_eq!(time(&node.restart().await).await, before);
+}
+
+#[virtual_time::test]
+async fn the_status_of_a_lock_names_the_other_locks_of_its_lease() {
+    let node = Node::start().await;
+    node.post("/acquire", json!({"clientId": "a", "resources": ["x", "y", "z"]})).await;
+    node.acquire("alone", "a").await;
+    let status = node.get("/locks/y").await.body;
+    assert_eq!((&status["resourceCount"], &status["otherResources"]), (&json!(3), &json!(["x", "z"])));
+    assert_eq!(node.get("/locks/alone").await.body.get("resourceCount"), None);
 }

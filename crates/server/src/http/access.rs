@@ -231,22 +231,24 @@ pub(super) async fn login(context: HandlerContext, from: CallSource) -> Answer {
     let Stamped { body, position } =
         context.service.begin_session(session.id(), session.hash(), &from).await?;
     let answer = ok(Ok(Stamped { body, position }))?;
-    Ok(([(SET_COOKIE, cookie(session.reveal(), COOKIE_SECONDS))], answer).into_response())
+    Ok(([(SET_COOKIE, cookie(session.reveal()))], answer).into_response())
 }
 
 /// End the session of a browser.
+///
+/// The cookie is removed whatever the status is. After a 503 the node goes on trying to end the session.
 #[cfg_attr(test, utoipa::path(
     post, path = "/logout", tag = "access",
     responses((status = 200, description = "The session is over, and its cookie is gone.", body = AccessChangeBody))
 ))]
 pub(super) async fn logout(context: HandlerContext, from: CallSource) -> Answer {
-    let answer = ok(context.service.end_session(&from).await)?;
-    Ok(([(SET_COOKIE, cookie("", 0))], answer).into_response())
+    ok(context.service.end_session(&from).await)
 }
 
-fn cookie(value: &str, seconds: u32) -> HeaderValue {
-    let text =
-        format!("{SESSION_COOKIE}={value}; Path=/; Max-Age={seconds}; Secure; HttpOnly; SameSite=Strict");
+fn cookie(value: &str) -> HeaderValue {
+    let text = format!(
+        "{SESSION_COOKIE}={value}; Path=/; Max-Age={COOKIE_SECONDS}; Secure; HttpOnly; SameSite=Strict"
+    );
     // An access token has only letters, digits, `-` and `_`, so the text is a valid header value.
     let mut value = HeaderValue::try_from(text).unwrap_or(HeaderValue::from_static(""));
     value.set_sensitive(true);

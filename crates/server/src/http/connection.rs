@@ -1,6 +1,7 @@
 //! Serves one HTTP connection within the protocol limits, and adds the headers that every response has.
 
 use super::connections::HttpConnections;
+use super::dot_names::with_name_in_path;
 use super::socket::{ConnectionPhase, Socket};
 use crate::http_format::request::PeerClosed;
 use crate::net::streams::ClientStream;
@@ -91,6 +92,9 @@ async fn answer(
     guard: Serving,
 ) -> Result<Response<Served>, Infallible> {
     let mut request = request.map(Body::new);
+    if let Some(uri) = with_name_in_path(request.uri()) {
+        *request.uri_mut() = uri;
+    }
     request.extensions_mut().insert(gone);
     let delay = stream.input().map(InputWatch::delay);
     let trace = shared.traces.of_http(request.headers(), request.method(), request.uri().path());

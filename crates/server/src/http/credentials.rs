@@ -15,6 +15,11 @@ use kunci_types::{ClientAddress, ShownToken};
 /// connection.
 pub(super) const SESSION_COOKIE: &str = "__Host-kunci";
 
+/// The dashboard sets this cookie at a logout. It can't remove the session cookie itself, and may not reach a node that would.
+pub(super) const LOGGED_OUT: (&str, &str) = ("__Host-kunci-login", "out");
+
+pub(super) const LOGOUT_PATH: &str = "/logout";
+
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 impl HttpConnections {
@@ -55,18 +60,23 @@ fn password(parts: &Parts) -> Option<String> {
 }
 
 /// The session in the request's cookie. A browser adds the cookie to any request that a page makes, so it is accepted for reads,
-/// and for changes only in the dashboard's own requests.
-fn session(parts: &Parts) -> Option<&str> {
+/// and for changes only in the dashboard's own requests. After a logout in the browser, it serves only to end the session.
+pub(super) fn session(parts: &Parts) -> Option<&str> {
     if !parts.method.is_safe() && !is_of_dashboard(&parts.headers) {
         return None;
     }
-    let cookies = parts.headers.get_all(COOKIE).iter().filter_map(|header| header.to_str().ok());
-    let mut cookies =
-        cookies.flat_map(|header| header.split(';')).filter_map(|cookie| cookie.trim().split_once('='));
-    cookies.find(|(name, _)| *name == SESSION_COOKIE).map(|(_, value)| value)
+    if parts.uri.path() != LOGOUT_PATH && cookies(parts).any(|cookie| cookie == LOGGED_OUT) {
+        return None;
+    }
+    cookies(parts).find(|(name, _)| *name == SESSION_COOKIE).map(|(_, value)| value)
 }
 
-fn is_of_dashboard(headers: &HeaderMap) -> bool {
+fn cookies(parts: &Parts) -> impl Iterator<Item = (&str, &str)> {
+    let headers = parts.headers.get_all(COOKIE).iter().filter_map(|header| header.to_str().ok());
+    headers.flat_map(|header| header.split(';')).filter_map(|cookie| cookie.trim().split_once('='))
+}
+
+pub(super) fn is_of_dashboard(headers: &HeaderMap) -> bool {
     let text = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
     match text(SEC_FETCH_SITE) {
         Some(site) => site == "same-origin",
@@ -87,6 +97,16 @@ mod tests {
         let request = Request::builder().method(method).uri("/x");
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
         request.body(()).unwrap().into_parts().0
+    }
+
+    #[test]
+    fn after_a_logout_in_the_browser_the_cookie_can_only_end_its_session() {
+        let cookie = ("cookie", "__Host-kunci=secret; __Host-kunci-login=out");
+        assert_eq!(session(&parts("GET", &[cookie])), None);
+        let mut logout = parts("POST", &[cookie, ("sec-fetch-site", "same-origin")]);
+        assert_eq!(session(&logout), None);
+        logout.uri = http::Uri::from_static(LOGOUT_PATH);
+        assert_eq!(session(&logout), Some("secret"));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use super::connections::HttpConnections;
 use super::history::of_this_cluster;
+use super::logout::{Logouts, logging_out};
 use super::measured::measured_to_leader;
 use super::replication::of_this_mode;
 use super::{
@@ -28,6 +29,7 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .fallback(no_such_path)
         .method_not_allowed_fallback(no_such_method)
         .layer(from_fn_with_state(shared.routing.clone(), across_cells))
+        .layer(from_fn_with_state(Logouts::new(shared.clone()), logging_out))
         .layer(from_fn_with_state(shared.clone(), of_this_cluster))
         .layer(from_fn_with_state(shared.clone(), of_this_mode))
         .with_state(shared)
