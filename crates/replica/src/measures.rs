@@ -131,6 +131,8 @@ pub struct Measures {
     pub digests_compared: Counter,
     /// How often the digests differed, without a majority contradicting this node.
     pub digests_differed: Counter,
+    /// How often this node, as the leader, found that a member had lost entries that it had stored.
+    pub member_log_losses: Counter,
     /// From proposing an entry to its being applied, in µs.
     pub commit: Histogram,
     /// Applying an entry, in µs.
@@ -184,6 +186,7 @@ impl Default for Measures {
             entries_read: Arc::default(),
             digests_compared: Counter::default(),
             digests_differed: Counter::default(),
+            member_log_losses: Counter::default(),
             commit: Histogram::new(&LATENCY_US),
             apply: Histogram::new(&WORK_US),
             applied_entries: Counter::default(),

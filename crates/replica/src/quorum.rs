@@ -5,6 +5,7 @@ mod digests;
 mod hand_over;
 mod leader;
 mod log;
+mod lost_entries;
 mod members;
 mod metrics;
 pub(crate) mod network;
@@ -26,7 +27,7 @@ use crate::replica_parts::ReplicaParts;
 use crate::state_machine::{MachineState, StateMachine};
 use abstention::Abstention;
 use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
-use network::{OverdueEntries, PeerNetworks, PeerRequests, RaftServer, serve_raft};
+use network::{OverdueEntries, PeerNetworks, PeerRequests, RaftServer, StoredEntries, serve_raft};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftMetrics, ServerState};
 use std::collections::BTreeMap;
@@ -47,6 +48,7 @@ pub(crate) struct Quorum {
     pub(crate) raft: Raft,
     peer_requests: PeerRequests,
     overdue: OverdueEntries,
+    stored: StoredEntries,
     /// The limits on clients' requests bound its length.
     reads: mpsc::UnboundedSender<reads::WaitingRead>,
     timeouts: QuorumTimeouts,
@@ -68,7 +70,7 @@ impl Quorum {
         let peer_requests = PeerRequests::new(parts.dialer.clone());
         let timeouts = QuorumTimeouts::new(config.election);
         let networks = PeerNetworks::new(parts.dialer.clone(), peer_requests.clone(), timeouts.member_silent);
-        let overdue = networks.overdue.clone();
+        let (overdue, stored) = (networks.overdue.clone(), networks.stored.clone());
         // This future is many kilobytes large and runs once. It is boxed, so that it doesn't enlarge every future that opens a
         // replica.
         let raft = Box::pin(Raft::new(node_id, settings, networks, log, state_machine)).await;
@@ -93,6 +95,7 @@ impl Quorum {
             raft,
             peer_requests,
             overdue,
+            stored,
             reads,
             timeouts,
             changing: Mutex::default(),

@@ -277,6 +277,7 @@ impl Quorum {
     async fn on_tick(&self) {
         self.parts.roster.note_ids_used(self.ids_applied());
         self.parts.leadership.keep_time();
+        self.note_acknowledged();
         self.keep_log_short().await;
     }
 

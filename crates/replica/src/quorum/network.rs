@@ -12,6 +12,7 @@ mod overdue;
 mod raft_server;
 mod server;
 mod snapshot_link;
+mod stored;
 #[cfg(test)]
 mod tests;
 
@@ -19,3 +20,4 @@ pub(super) use client::{PeerNetworks, PeerRequests};
 pub(super) use overdue::OverdueEntries;
 pub(super) use raft_server::RaftServer;
 pub(super) use server::serve as serve_raft;
+pub(super) use stored::StoredEntries;

@@ -1,6 +1,7 @@
 //! Each member of a quorum reports its health to the leader once a second, and gets the reports of the others in return.
 
 use super::Quorum;
+use super::lost_entries::ShownLosses;
 use crate::lead::Lead;
 use crate::members::member_health::MemberHealth;
 use crate::members::member_report::{MemberReport, MemberReports};
@@ -30,12 +31,12 @@ pub(super) fn answer(
     }
 }
 
-/// Reports to the leader once a second, and checks the disk, the clocks and the digests. Ends with the replica.
+/// Reports to the leader once a second, and checks the disk, the clocks, the members' logs and the digests. Ends with the replica.
 pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
     let parts = &quorum.parts;
     let mut every = kunci_process::interval(EVERY);
     let mut lead = parts.leadership.lead_changes();
-    let mut compared = None;
+    let (mut compared, mut losses) = (None, ShownLosses::new());
     loop {
         tokio::select! {
             biased;
@@ -62,6 +63,7 @@ pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
                 futures::future::join_all(requests).await;
             }
         }
+        quorum.report_lost_entries(&mut losses);
         quorum.compare_digests(&mut compared).await;
     }
 }
@@ -79,6 +81,7 @@ impl Quorum {
             self.peer_requests.report(node_id, &member.peer, report, self.timeouts.report).await
             && reports.leader == Some(node_id)
         {
+            self.note_applied(&reports);
             self.parts.member_health.note_reports(reports);
         }
     }

@@ -9,6 +9,7 @@ mod requests;
 use super::address::current_address;
 use super::overdue::OverdueEntries;
 use super::snapshot_link::send::send_snapshot;
+use super::stored::StoredEntries;
 use crate::quorum::Snapshot;
 use crate::raft_types::{TypeConfig, Vote};
 use crate::storage::snapshot_store::SnapshotFile;
@@ -16,7 +17,7 @@ use append_link::{AppendLink, Broken};
 use commit_notices::with_fewer_notices;
 use futures::{Stream, StreamExt as _};
 use kunci_transport::{DialError, Dialer, Member, Purpose};
-use kunci_types::NodeId;
+use kunci_types::{LogIndex, NodeId};
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{
@@ -24,8 +25,8 @@ use openraft::network::{
     RaftNetworkFactory,
 };
 use openraft::raft::{
-    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 pub(crate) use requests::{PeerRequestError, PeerRequests};
 use std::iter;
@@ -48,11 +49,18 @@ pub(crate) struct PeerNetworks {
     silent_max: Duration,
     /// The entries that were unanswered at such a time.
     pub(crate) overdue: OverdueEntries,
+    pub(crate) stored: StoredEntries,
 }
 
 impl PeerNetworks {
     pub(crate) fn new(dialer: Dialer, peer_requests: PeerRequests, silent_max: Duration) -> Self {
-        Self { dialer, peer_requests, silent_max, overdue: OverdueEntries::default() }
+        Self {
+            dialer,
+            peer_requests,
+            silent_max,
+            overdue: OverdueEntries::default(),
+            stored: StoredEntries::default(),
+        }
     }
 
     fn client(&self, to: NodeId, member: &Member, retry_last: Duration) -> PeerClient {
@@ -62,6 +70,7 @@ impl PeerNetworks {
             to,
             address,
             idle_link: Mutex::default(),
+            stored_before_link: LogIndex::default(),
             retry_last,
             is_for_heartbeats: false,
         }
@@ -95,6 +104,8 @@ pub(crate) struct PeerClient {
     /// The connection between two streams of requests. The lock is never waited for: it only lets the client be shared between
     /// threads, which the library demands.
     idle_link: Mutex<Option<AppendLink>>,
+    /// The last entry that the member was known to have stored before the connection was made.
+    stored_before_link: LogIndex,
     retry_last: Duration,
     is_for_heartbeats: bool,
 }
@@ -104,10 +115,17 @@ impl PeerClient {
         self.idle_link.get_mut().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn connect(&self) -> Result<AppendLink, DialError> {
+    async fn connect(&mut self) -> Result<AppendLink, DialError> {
+        self.stored_before_link = self.networks.stored.of(self.to);
         let PeerNetworks { dialer, silent_max, .. } = &self.networks;
         let address = current_address(dialer, self.to, &self.address);
         Ok(AppendLink::over(dialer.connect(self.to, &address, Purpose::Append).await?, *silent_max))
+    }
+
+    fn note_answer(&self, answer: &AppendResult<TypeConfig>) {
+        if let Err(AppendError::Conflict { log_id, .. }) = answer {
+            self.networks.stored.note_lack(self.to, LogIndex::new(log_id.index), self.stored_before_link);
+        }
     }
 
     /// Notes an overdue entry, and gives the error for the library. Its kind decides what the library does next: a timeout or a

@@ -82,6 +82,15 @@ const ROWS: &[Row] = &[
         },
     ),
     Row::counter(
+        "kunci_member_log_losses_total",
+        &[],
+        "How often this node, as the leader, found that a member had lost stored entries, as by a start from an old copy of its \
+         data directory.",
+        |from, out| {
+            from.member.iter().for_each(|member| out.one(member.service.measures().member_log_losses.get()));
+        },
+    ),
+    Row::counter(
         "kunci_elections_total",
         &[],
         "Elections with a winner that this node has seen.",

@@ -84,6 +84,7 @@ impl<'c> AppendRun<'c> {
                 answer = link.answer() => match answer {
                     Ok(answer) => {
                         self.again = None;
+                        self.client.note_answer(&answer);
                         return Ok(Some(answer));
                     }
                     Err(_) if is_idle => self.link = None,
