@@ -3,13 +3,14 @@
 //! The leader checks whether a change is safe.
 
 mod answers;
+mod status;
 
 use crate::calls::{CHANGED_WITHIN, Calls, ClusterCalls};
 use crate::client::Client;
 use crate::error::Error;
 use crate::protocol::http_call::HttpCall;
 use kunci_api::wire::{
-    AddBody, AddRequest, ClusterBody, InitBody, InitRequest, PolicyAnswer, PolicyBody, PolicyChangeRequest,
+    AddBody, AddRequest, InitBody, InitRequest, PolicyAnswer, PolicyBody, PolicyChangeRequest,
     RaiseLevelBody, RaiseLevelRequest, RemoveBody, RemoveRequest, ReplaceBody, ReplaceRequest, TransferBody,
     TransferRequest,
 };
@@ -70,15 +71,6 @@ macro_rules! cluster_calls {
 }
 
 cluster_calls! {
-    /// The members and the leader, as one node knows them. This needs no quorum.
-    ///
-    /// # Errors
-    /// Only the [common errors](crate::Error#common-errors).
-    fn status() -> ClusterStatus {
-        send: HttpCall::get("/cluster"),
-        read: |body: ClusterBody| ClusterStatus::read(body),
-    }
-
     /// Forms a cluster with the client's only node as its first member. Every fencing token will be larger than
     /// `token_floor`, for a cluster that takes the place of another one. With `admin_token`, access is required from the
     /// start, and this token belongs to the first administrator.
@@ -183,6 +175,15 @@ cluster_calls! {
 }
 
 impl Cluster {
+    /// The members and the leader, as one node knows them. This needs no quorum. If the first node that answers knows no leader,
+    /// the nodes at the other addresses are asked too, and the answer is that of the node which knows the most.
+    ///
+    /// # Errors
+    /// Only the [common errors](crate::Error#common-errors).
+    pub async fn status(&self) -> Result<ClusterStatus, Error> {
+        self.0.cluster().status().await.map(ClusterStatus::read)
+    }
+
     /// Reads the limits in force, lets `change` edit them, and sets the result. A new hold limit reaches a held lease at its
     /// next renewal, and in a session only if it is longer. No other limit affects held leases or waiters.
     ///

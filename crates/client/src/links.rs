@@ -9,6 +9,7 @@ mod choice;
 mod cluster_view;
 mod conversation;
 mod discovery;
+mod each;
 mod framing;
 mod link;
 mod link_request;

@@ -58,6 +58,13 @@ pub enum VerdictReason {
 }
 
 impl VerdictReason {
+    /// What to do when there is no quorum.
+    pub const NO_QUORUM_ADVICE: &str = "start the members that are down, with their data, and check that all reach each other's \
+        peer addresses; if half or more of the voters are lost for good, stop the others, run `kunci backup save FILE --data DIR` \
+        on one of them, and `kunci backup restore` with that file, as docs/lost-quorum.md shows";
+    /// What to do while a restored cluster is closed.
+    pub const RESTORED_ADVICE: &str = "`kunci open --all` opens it sooner, but run it only if you know that no holder of the old cluster still works";
+
     /// Every reason, in the order in which a verdict lists them.
     pub const ALL: &[Self] = &[
         Self::NoCluster,
@@ -152,6 +159,19 @@ impl NoticeBody {
         Self { ends_in_ms, ..self }
     }
 
+    /// The same notice with advice at the end of its message, for tools that show only the message.
+    #[must_use]
+    pub fn advising(self, advice: &str) -> Self {
+        Self { message: format!("{}; {advice}", self.message), ..self }
+    }
+
+    /// The message without its advice, and that advice if it is one of this release.
+    pub fn fact_and_advice(&self) -> (&str, Option<&'static str>) {
+        let split = |advice| Some((self.message.strip_suffix(advice)?.strip_suffix("; ")?, Some(advice)));
+        let all = [VerdictReason::NO_QUORUM_ADVICE, VerdictReason::RESTORED_ADVICE];
+        all.into_iter().find_map(split).unwrap_or((&self.message, None))
+    }
+
     /// The reason that its code names; `None` for a warning, and for a code of a later release.
     pub fn reason(&self) -> Option<VerdictReason> {
         VerdictReason::ALL.iter().copied().find(|reason| reason.as_str() == self.code)
@@ -167,6 +187,17 @@ impl VerdictBody {
     /// The verdict that follows from these reasons.
     pub fn new(reasons: Vec<NoticeBody>, warnings: Vec<NoticeBody>) -> Self {
         Self { granting: reasons.is_empty(), reasons, warnings }
+    }
+
+    /// Whether this is one of its reasons.
+    pub fn has(&self, reason: VerdictReason) -> bool {
+        self.reasons.iter().any(|notice| notice.reason() == Some(reason))
+    }
+
+    /// Whether the node that gave it is a member that leads, or follows a leader.
+    pub fn knows_leader(&self) -> bool {
+        use VerdictReason::{NoCluster, NoLeader, NoQuorum, Removed};
+        ![NoCluster, Removed, NoQuorum, NoLeader].into_iter().any(|reason| self.has(reason))
     }
 
     /// The verdict of a node that belongs to no cluster.

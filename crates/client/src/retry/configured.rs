@@ -56,6 +56,10 @@ pub(crate) struct Repeats<'a, R> {
     /// Whether a node has refused the request as late.
     was_held_up: bool,
     may_be_queued: bool,
+    /// How many attempts a node without a leader has refused.
+    refusals_without_leader: usize,
+    /// Whether the retry timeout is over, and the request only goes on to the nodes that it hasn't asked yet.
+    is_last_round: bool,
 }
 
 /// How the attempts in one cell have ended.
@@ -101,6 +105,8 @@ impl<'a, R: Route> Repeats<'a, R> {
             may_be_cut: true,
             was_held_up: false,
             may_be_queued: false,
+            refusals_without_leader: 0,
+            is_last_round: false,
         }
     }
 
@@ -127,7 +133,7 @@ impl<'a, R: Route> Repeats<'a, R> {
         }
         let shortened = self.with_rest_of_wait(request);
         let request = shortened.as_deref().unwrap_or(request);
-        self.may_be_cut = true;
+        (self.may_be_cut, self.is_last_round) = (true, false);
         let limit = self.time_limit(links, request);
         self.ends_at = limit.map(|limit| self.now().plus(limit));
         // Within the limit, there has to be time for a second attempt.
@@ -187,6 +193,7 @@ impl<'a, R: Route> Repeats<'a, R> {
                 Ok(self.waiter_pause())
             }
             AttemptOutcome::Decided(decision, sent_at) => return Stop(Ok(self.finish(decision, sent_at))),
+            AttemptOutcome::NoneLeft if self.is_last_round => Err(self.attempts.timeout_error()),
             // All connections can break at the same moment although the servers are up. So each is tried once more, after a
             // pause, before the servers count as unreachable.
             AttemptOutcome::NoneLeft
@@ -231,7 +238,16 @@ impl<'a, R: Route> Repeats<'a, R> {
             AttemptOutcome::Transient(transient) => {
                 self.attempts.record_duration(self.now().since(tried_at));
                 self.may_be_cut = true;
-                self.pause_after(transient)
+                let is_no_leader = transient.is_no_leader();
+                self.refusals_without_leader += usize::from(is_no_leader);
+                let pause = self.pause_after(transient);
+                // A node that is empty, removed or cut off doesn't speak for the others, however short the retry timeout is.
+                self.is_last_round =
+                    pause.is_err() && is_no_leader && self.refusals_without_leader < links.address_count();
+                if self.is_last_round {
+                    return OtherLink;
+                }
+                pause
             }
         };
         pause.map_or_else(|error| Stop(Err(error)), |pause| NewRound(Some(pause)))
