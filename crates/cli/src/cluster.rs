@@ -3,6 +3,7 @@
 pub(crate) mod environment;
 pub(crate) mod federation;
 pub(crate) mod login_file;
+pub(crate) mod members;
 pub(crate) mod scrape;
 pub(crate) mod target;
 pub(crate) mod trouble;

@@ -211,14 +211,9 @@ impl Routing {
 
     /// The error of a node that belongs to no cluster.
     pub(crate) fn refuse_without_cluster(&self) -> HttpRefusal {
-        let who = match self.replication {
-            ReplicationMode::Quorum => "`kunci cluster add`",
-            ReplicationMode::Priority => "the leader among its peers",
-        };
-        let detail = format!(
-            "this node belongs to no cluster yet: `kunci cluster init` forms one with it, and {who} takes it into one that \
-             there is; nothing was proposed"
-        );
+        // The node can't know whether others have a cluster, so it mustn't advise to form one.
+        let detail = "this node belongs to no cluster yet, so nothing was proposed; ask a member, and start the members if they \
+                      are down; `kunci cluster status` with all nodes in --endpoints says what else to do";
         self.refuse(Problem::new(Code::NoLeader, detail))
     }
 

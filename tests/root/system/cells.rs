@@ -1,5 +1,6 @@
 //! `kunci cells`, and the other commands in a federation of one-node cells.
 
+mod advice;
 mod apply;
 mod audit;
 mod commands;

@@ -7,8 +7,8 @@ mod finding;
 mod nodes;
 mod observe;
 
-use crate::cluster::federation;
 use crate::cluster::target::Target;
+use crate::cluster::{federation, members};
 use crate::commands::cells::FederationReport;
 use crate::exit::{CODES, Exit, Failure};
 use crate::flags::AskArgs;
@@ -52,7 +52,7 @@ struct ReportJson {
 /// Prints every finding. A check that couldn't run is a finding too, so that it isn't mistaken for a pass.
 pub(crate) async fn run(args: &DoctorArgs, output: &Output) -> Result<Exit, Failure> {
     let (target, calls) = (args.ask.target()?, args.ask.reads()?);
-    let status = observe::status(&calls).await?;
+    let status = members::status(&target, &calls).await?;
     let cells = if calls.is_in_federation() { Some(federation::read(&calls).await) } else { None };
     let mut report = match &cells {
         Some(Ok(all)) => check_cells(&target, &calls, &status, all).await,
@@ -68,7 +68,7 @@ pub(crate) async fn run(args: &DoctorArgs, output: &Output) -> Result<Exit, Fail
 async fn check_cells(target: &Target, calls: &Calls, asked: &ClusterBody, all: &CellsBody) -> ReportJson {
     let checks = all.cells.iter().filter(|cell| federation::is_serving(cell)).map(async |cell| {
         let calls = calls.in_cell(&cell.name);
-        let report = match observe::status(&calls).await {
+        let report = match calls.cluster().status().await {
             Ok(status) => check_cluster(target, &calls, status).await,
             Err(why) => ReportJson {
                 findings: vec![DoctorFinding::not_checked("its nodes", &Failure::from(why).text)],
@@ -100,7 +100,8 @@ async fn check_cluster(target: &Target, calls: &Calls, status: ClusterBody) -> R
 /// The cluster with its verdict and a warning for every fault of any member, and the ids of the members that didn't answer.
 pub(super) async fn status_with_faults(ask: &AskArgs) -> Result<(ClusterBody, Vec<u64>), Failure> {
     let (target, calls) = (ask.target()?, ask.reads()?);
-    let observed = ObservedCluster::ask(&target, &calls, observe::status(&calls).await?, Depth::Faults).await;
+    let observed =
+        ObservedCluster::ask(&target, &calls, members::status(&target, &calls).await?, Depth::Faults).await;
     let mut findings = conditions::findings(&observed, Depth::Faults);
     let ObservedCluster { mut status, verdict, nodes, .. } = observed;
     findings.retain(|finding| !status.warnings.contains(&finding.found));

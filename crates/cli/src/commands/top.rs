@@ -46,10 +46,12 @@ pub(crate) async fn run(args: &TopArgs, output: &Output) -> Result<Exit, Failure
 /// Takes two samples, a second apart, and prints one screen.
 async fn once(mut model: Model, target: &Target, output: &Output) -> Result<Exit, Failure> {
     // The first answers name the other members.
-    look(&mut model, target).await;
-    look(&mut model, target).await;
+    look(&mut model, target, &[]).await;
+    look(&mut model, target, &[]).await;
     sleep(BETWEEN).await;
-    look(&mut model, target).await;
+    // The other answers would grow old while a node hangs.
+    let dead = model.dead();
+    look(&mut model, target, &dead).await;
     let now = boot_now();
     let wanted = wanted(&model, None);
     let mut unread = None;
@@ -84,10 +86,10 @@ async fn once(mut model: Model, target: &Target, output: &Output) -> Result<Exit
     }
 }
 
-/// Asks every known node once, all at the same time.
-async fn look(model: &mut Model, target: &Target) {
+/// Asks every known node once, all at the same time, except those in `skipped`.
+async fn look(model: &mut Model, target: &Target, skipped: &[String]) {
     let mut asking = JoinSet::new();
-    for url in model.urls() {
+    for url in model.urls().into_iter().filter(|url| !skipped.contains(url)) {
         let mut clients = Clients::like(target);
         asking.spawn(async move { ask::node_once(&mut clients, &url).await });
     }

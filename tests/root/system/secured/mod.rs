@@ -9,3 +9,4 @@ mod locks;
 mod members;
 mod recovery;
 mod site;
+mod verdicts;

@@ -17,8 +17,6 @@ use tokio::time::sleep;
 
 /// The pause between two questions.
 const PAUSE: Duration = Duration::from_millis(100);
-/// The way out of a join that can't be finished.
-const IF_LOST: &str = "if the cluster is lost for good, `kunci cells remove NAME --lost` gives it up";
 /// How long a wait may last before its reason is reported.
 const SAID_AFTER: Duration = Duration::from_secs(3);
 
@@ -48,7 +46,9 @@ pub(super) async fn run(args: &JoinCellArgs, output: &Output) -> Result<(), Fail
         output.message(setback);
     }
     cell.join_as(&federation, args.without_backup).await?;
-    let all = until_serving(&federation, &args.name, args.within, output).await?;
+    let all = until_serving(&federation, &args.name, args.within, output).await.map_err(|failure| {
+        if failure.exit == Exit::Unknown { failure.and(if_lost(args.replace)) } else { failure }
+    })?;
     if args.without_backup {
         output.message(&format!(
             "the locks, counters and znodes of the lost {} are gone, and their holders may still be working, so all its names are \
@@ -70,6 +70,16 @@ pub(super) async fn run(args: &JoinCellArgs, output: &Output) -> Result<(), Fail
                 .without_body())
         }
         None => Ok(()),
+    }
+}
+
+/// The way out of a join that can't be finished. A cell that is being replaced may be the root, which can't be given up.
+fn if_lost(replaces: bool) -> &'static str {
+    match replaces {
+        true => {
+            "if the new cluster is lost for good, make another in the same way, and repeat the command with its address"
+        }
+        false => "if the cluster is lost for good, `kunci cells remove NAME --lost` gives it up",
     }
 }
 
@@ -112,7 +122,8 @@ impl JoiningCell<'_> {
         let invitation = federation.add_cell(&request).await.map_err(|error| of("the federation", error))?;
         calls.join_cells(&invitation).await.map_err(|error| {
             of_new_cluster(error).and(&format!(
-                "the federation lists the cell already, so repeat the command to finish; {IF_LOST}"
+                "the federation lists the cell already, so repeat the command to finish; {}",
+                if_lost(replace)
             ))
         })
     }
@@ -143,7 +154,7 @@ pub(crate) async fn until_serving(
         if boot_now() >= give_up_at {
             let text = format!(
                 "{name} has joined, but doesn't serve after {within:?} ({why}); check that all cells run, reach each other's \
-                 peer addresses and trust each other's certificates, then repeat the command; {IF_LOST}"
+                 peer addresses and trust each other's certificates, then repeat the command"
             );
             return Err(Failure::new(Exit::Unknown, text));
         }

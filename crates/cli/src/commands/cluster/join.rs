@@ -12,7 +12,8 @@ pub(super) async fn run(args: &JoinArgs, output: &Output) -> Result<Exit, Failur
     let retry_timeout = args.joining.times.retry.retry_timeout;
     let new = args.ask.target()?;
     let member = new.at(&args.member)?.calls(retry_timeout)?;
-    let from_new = new.calls(retry_timeout)?.cluster().status().await?;
+    // `status` would prefer the answer of a member among the endpoints.
+    let from_new: ClusterBody = new.calls(retry_timeout)?.get("/cluster", &[]).await?;
     let address = new.addresses();
     if let Some(own) = &from_new.cluster_id
         // The node has joined already, perhaps by an earlier run of this command, which then only has to wait.

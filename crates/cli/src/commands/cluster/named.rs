@@ -12,7 +12,9 @@ pub(super) struct NamedNode<'a> {
 /// The node to ask about the cluster, if possible one that knows a leader; `None` when no node belongs to one.
 pub(super) fn member_among<'a, 'b>(nodes: &'a [NamedNode<'b>]) -> Result<Option<&'a NamedNode<'b>>, Failure> {
     let members = || nodes.iter().filter(|node| node.status.cluster_id.is_some());
-    let Some(member) = members().min_by_key(|node| node.status.leader.is_none()) else { return Ok(None) };
+    let Some(member) = members().min_by_key(|node| !node.status.verdict.knows_leader()) else {
+        return Ok(None);
+    };
     match members().find(|node| node.status.cluster_id != member.status.cluster_id) {
         None => Ok(Some(member)),
         Some(other) => Err(Failure::new(

@@ -11,7 +11,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use crate::text::duration::{as_ms, human};
 use futures::future::join_all;
-use kunci_api::wire::{ClusterBody, NodeBody};
+use kunci_api::wire::{ClusterBody, NodeBody, VerdictReason};
 use serde::Serialize;
 use std::time::Duration;
 
@@ -28,8 +28,8 @@ struct MendedJson {
 pub(super) async fn run(args: &ClusterRepairArgs, output: &Output) -> Result<Exit, Failure> {
     let target = args.ask.target()?;
     let nodes = answering(&target).await?;
-    let text = "no named node that answers belongs to a cluster; name a member with --endpoints. If all have lost their data: \
-                `kunci backup restore`";
+    let text = "no named node that answers belongs to a cluster; start the members, and name them with --endpoints. If all \
+                have lost their data: `kunci backup restore`";
     let named = member_among(&nodes)?.ok_or_else(|| Failure::new(Exit::Refused, text))?;
     let (member, cluster) = (target.at(named.address)?.calls(args.times.retry.retry_timeout)?, &named.status);
     if cluster.is_best_effort() {
@@ -52,7 +52,7 @@ pub(super) async fn run(args: &ClusterRepairArgs, output: &Output) -> Result<Exi
             }
         }
     }
-    check_quorum(cluster, &emptied)?;
+    check_quorum(cluster, emptied.len(), unreached.len())?;
     if !emptied.is_empty() && !args.after.is_zero() {
         let ids: Vec<_> = emptied.iter().map(|voter| format!("node {}", voter.id)).collect();
         let after = human(as_ms(args.after));
@@ -103,17 +103,23 @@ async fn is_emptied(target: &Target, member: &NodeBody) -> Result<bool, Failure>
     Ok(status.cluster_id.is_none() && status.nodes.iter().any(|new| new.peer == member.peer))
 }
 
-fn check_quorum(cluster: &ClusterBody, emptied: &[&NodeBody]) -> Result<(), Failure> {
+/// Refuses a cluster that no replacement can repair, because only a quorum changes the members. An election is no reason.
+fn check_quorum(cluster: &ClusterBody, emptied: usize, unreached: usize) -> Result<(), Failure> {
     let all = voters(cluster).count();
-    let whole = all - emptied.len();
-    if whole * 2 > all {
+    let (whole, running) = (all - emptied, all - emptied - unreached);
+    let (exit, found) = if whole * 2 <= all {
+        (Exit::Refused, format!("only {whole} of {all} voters have their data, which is no quorum"))
+    } else if running * 2 <= all && !cluster.verdict.knows_leader() {
+        (
+            Exit::Unavailable,
+            format!("only {running} of {all} voters answer with their data, which is no quorum"),
+        )
+    } else if emptied == 0 && cluster.verdict.has(VerdictReason::NoQuorum) {
+        (Exit::Unavailable, "no member has lost its data, but the members have no quorum".to_owned())
+    } else {
         return Ok(());
-    }
-    let text = format!(
-        "only {whole} of {all} voters have their data, which is no quorum, so acknowledged changes may be lost; see \
-         docs/lost-quorum.md"
-    );
-    Err(Failure::new(Exit::Refused, text))
+    };
+    Err(Failure::new(exit, format!("{found}, so nothing was repaired; {}", VerdictReason::NO_QUORUM_ADVICE)))
 }
 
 fn human_form(body: &MendedJson) -> String {

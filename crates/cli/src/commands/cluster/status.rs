@@ -11,7 +11,9 @@ use kunci_api::wire::{BEST_EFFORT, ClusterBody, NodeBody};
 pub(super) async fn run(args: &ClusterStatusArgs, output: &Output) -> Result<Exit, Failure> {
     let (status, unreached) = status_with_faults(&args.ask).await?;
     output.answer(&status, |status| {
-        let headlines = status.verdict.reasons.iter().map(|reason| not_granting(None, &reason.message));
+        // The warnings have the advice.
+        let headlines =
+            status.verdict.reasons.iter().map(|reason| not_granting(None, reason.fact_and_advice().0));
         headlines.chain([human_form(status, &unreached)]).collect::<Vec<_>>().join("\n")
     })?;
     Ok(Exit::Done)
@@ -69,10 +71,13 @@ fn level(cluster: &ClusterBody, node: &NodeBody) -> String {
 fn title(cluster: &ClusterBody) -> String {
     let Some(id) = &cluster.cluster_id else {
         let joining = match cluster.is_best_effort() {
-            true => "unless one of its peers has one, whose leader takes it in",
-            false => "or let it join one with `kunci cluster join MEMBER`",
+            true => "their leader takes it in",
+            false => "let it join with `kunci cluster join MEMBER`",
         };
-        return format!("this node belongs to no cluster yet: form one with `kunci cluster init`, {joining}");
+        return format!(
+            "this node belongs to no cluster yet: if other nodes have one, {joining}; only if all nodes are new, form one with \
+             `kunci cluster init`"
+        );
     };
     let leader = match cluster.leader {
         Some(leader) => format!("node {leader} leads"),

@@ -23,10 +23,17 @@ impl CellCondition {
 
 const UNREACHABLE: CellCondition = CellCondition {
     kind: "cell_unreachable",
-    when: "A cell doesn't answer, or doesn't serve.",
+    when: "Another cell than the root doesn't answer, or doesn't serve.",
     advice: "start its nodes, or repair the network to their peer addresses: no other cell takes over its \
              names. If it is lost for good, restore it; without a backup, `kunci cells remove NAME --lost` \
              gives it up",
+};
+const ROOT_UNREACHABLE: CellCondition = CellCondition {
+    kind: "cell_unreachable",
+    when: "The root doesn't answer, or doesn't serve.",
+    advice: "start its nodes, or repair the network to their peer addresses: no other cell takes over its \
+             names. If it is lost for good, restore it; without a backup, form an empty cluster, and run `kunci \
+             cells join NAME ADDRESS --replace --without-backup`",
 };
 const RESTORED: CellCondition = CellCondition {
     kind: "cell_restored",
@@ -57,7 +64,7 @@ const BACKUP_OUTDATED: CellCondition = CellCondition {
 /// All conditions above, for docs/on-call.md.
 #[cfg(test)]
 pub(super) const CELL_CONDITIONS: &[CellCondition] =
-    &[UNREACHABLE, RESTORED, BEHIND, DRAINING, SEALED, BACKUP_OUTDATED];
+    &[UNREACHABLE, ROOT_UNREACHABLE, RESTORED, BEHIND, DRAINING, SEALED, BACKUP_OUTDATED];
 /// The kind of a finding whose advice depends on the closure.
 pub(super) const NAMES_CLOSED: &str = "names_closed";
 
@@ -86,7 +93,8 @@ fn of_cell(cell: &CellBody, all: &CellsBody) -> Option<DoctorFinding> {
     let (condition, found) = if cell.state == "restored" {
         (RESTORED, state(cell))
     } else if !is_serving(cell) {
-        (UNREACHABLE, state(cell))
+        let is_root = all.cells.first().is_some_and(|root| root.name == cell.name);
+        (if is_root { ROOT_UNREACHABLE } else { UNREACHABLE }, state(cell))
     } else if is_behind(cell, all) {
         (BEHIND, "its policy, access rules or closures are older than the root's".to_owned())
     } else {

@@ -5,7 +5,7 @@ use super::observe::{ObservedCluster, ObservedNode};
 use crate::cluster::scrape::{Scrape, quantile_ms};
 use crate::output::quoted;
 use crate::text::duration::human;
-use kunci_api::wire::{VerdictReason, VerdictWarning};
+use kunci_api::wire::{ClusterBody, VerdictReason, VerdictWarning};
 use std::collections::BTreeMap;
 
 /// The longest time without a backup that isn't reported.
@@ -33,18 +33,34 @@ fn warnings(cluster: &ObservedCluster, kind: Option<VerdictWarning>) -> Vec<Stri
     of_kind.map(|warning| warning.message.clone()).collect()
 }
 
-/// Reports an asked node without a leader, although another member leads.
-pub(super) fn cut_off(cluster: &ObservedCluster) -> Option<String> {
-    let leads = |node: &&ObservedNode| node.view.as_ref().is_some_and(|view| view.leader == Some(node.id));
-    let leader = cluster.nodes.iter().find(leads)?;
-    let is_removed =
-        cluster.verdict.reasons.iter().any(|notice| notice.reason() == Some(VerdictReason::Removed));
-    (cluster.status.leader.is_none() && !is_removed)
-        .then(|| format!("this node knows no leader, although node {} leads", leader.id))
+/// Reports the asked node if it knows no leader, and any other member that has known none for a while, although a member leads.
+pub(super) fn cut_off(cluster: &ObservedCluster) -> Vec<String> {
+    let views = || cluster.nodes.iter().filter_map(|node| Some((node.id, node.view.as_ref()?)));
+    let leads = |(id, view): &(u64, &ClusterBody)| view.leader == Some(*id) && view.verdict.knows_leader();
+    let Some((leader, _)) = views().find(leads) else { return Vec::new() };
+    let is_asked_cut_off = cluster.status.leader.is_none() && !cluster.verdict.has(VerdictReason::Removed);
+    let others = views().filter(|(id, view)| {
+        cluster.status.node_id != Some(*id) && view.verdict.has(VerdictReason::NoQuorum)
+    });
+    let nodes = is_asked_cut_off.then(|| "this node".to_owned());
+    let nodes = nodes.into_iter().chain(others.map(|(id, _)| format!("node {id}")));
+    nodes.map(|node| format!("{node} knows no leader, although node {leader} leads")).collect()
 }
 
-pub(super) fn nodes_down(cluster: &ObservedCluster) -> Vec<String> {
-    warnings(cluster, Some(VerdictWarning::NodeDown))
+pub(super) fn down_in_quorum(cluster: &ObservedCluster) -> Vec<String> {
+    if cluster.status.is_best_effort() {
+        Vec::new()
+    } else {
+        warnings(cluster, Some(VerdictWarning::NodeDown))
+    }
+}
+
+pub(super) fn down_in_priority(cluster: &ObservedCluster) -> Vec<String> {
+    if cluster.status.is_best_effort() {
+        warnings(cluster, Some(VerdictWarning::NodeDown))
+    } else {
+        Vec::new()
+    }
 }
 
 pub(super) fn of_quorum(cluster: &ObservedCluster) -> Vec<String> {

@@ -52,28 +52,42 @@ enum ConditionCheck {
 
 const NOT_GRANTING: &str = "KunciNotGranting";
 const USE_LATER_RELEASE: &str = "run this command of the node's own release, which knows what to do";
+/// Replaces advice that can't be followed now.
+const AFTER_LEADER: &str =
+    "first bring back a leader, as the first finding says, and then run the command again";
+/// A part of each advised command that works while no node leads.
+const WITHOUT_LEADER: [&str; 6] =
+    [" --data ", " backup restore", " audit ", " cert ", " config ", " server "];
 
 const CONDITIONS: &[Condition] = &[
     Condition {
         kind: "members",
         severity: Alert("KunciNoLeader"),
-        check: Reasons(&[VerdictReason::NoQuorum, VerdictReason::NoLeader]),
-        when: "No lock is granted, because no node leads.",
-        advice: "start the members that are down, and check that all reach each other's peer addresses",
+        check: Reasons(&[VerdictReason::NoQuorum]),
+        when: "No lock is granted, because too few voters reach each other.",
+        advice: VerdictReason::NO_QUORUM_ADVICE,
+    },
+    Condition {
+        kind: "members",
+        severity: Alert("KunciNoLeader"),
+        check: Reasons(&[VerdictReason::NoLeader]),
+        when: "No lock is granted, because no node leads yet.",
+        advice: "start the members that are down, with their data, and run the command again in a few seconds",
     },
     Condition {
         kind: "members",
         severity: Alert(NOT_GRANTING),
         check: Reasons(&[VerdictReason::NoCluster]),
-        when: "The asked node belongs to no cluster.",
-        advice: "if all nodes are new, run `kunci cluster form --admin-token-file FILE` with all nodes in \
-                 --endpoints; if they had a cluster, mount their volumes, or see docs/lost-quorum.md",
+        when: "No node among the endpoints belongs to a cluster.",
+        advice: "if other nodes have a cluster, name them in --endpoints; if these had one, mount their volumes, or see \
+                 docs/lost-quorum.md; only if all nodes are new, run `kunci cluster form --admin-token-file FILE` with all \
+                 nodes in --endpoints",
     },
     Condition {
         kind: "members",
         severity: Alert(NOT_GRANTING),
         check: Reasons(&[VerdictReason::Removed]),
-        when: "The asked node was removed from its cluster.",
+        when: "The asked node was removed from its cluster, and no member among the endpoints answers.",
         advice: "stop this node, and ask a member",
     },
     Condition {
@@ -114,23 +128,40 @@ const CONDITIONS: &[Condition] = &[
     Condition {
         kind: "members",
         severity: Fault,
-        check: Cluster(cluster::cut_off),
-        when: "The asked node knows no leader, although another member leads.",
-        advice: "check that this node and the leader reach each other's peer addresses",
+        check: Many(cluster::cut_off),
+        when: "A member knows no leader, although another member leads.",
+        advice: "check that it and the leader reach each other's peer addresses",
     },
     Condition {
         kind: "members",
         severity: Alert("KunciNodeDown"),
-        check: Many(cluster::nodes_down),
-        when: "A member is silent, or its disk doesn't answer.",
+        check: Many(cluster::down_in_quorum),
+        when: "A member of a quorum cluster is silent, or its disk doesn't answer.",
         advice: "start it, or read in its log why the others don't hear it; `kunci cluster replace ID PEER` replaces a lost \
                  machine",
+    },
+    Condition {
+        kind: "members",
+        severity: Alert("KunciNodeDown"),
+        check: Many(cluster::down_in_priority),
+        when: "A node of a priority cluster is silent, or its disk doesn't answer.",
+        advice: "start it, or read in its log why the others don't hear it; if its machine is lost, start an empty node at its \
+                 peer address, which joins by itself",
+    },
+    Condition {
+        kind: "old_data",
+        severity: Fault,
+        check: Logged,
+        when: "In the last hour, the leader has found that a member lacks log entries that it had stored.",
+        advice: "the member gets the entries again, but a second such start could lose locks: find out what has set its data \
+                 back, such as a disk image or a snapshot of its machine; unless you can rule that out from now on, move it to \
+                 another machine with `kunci cluster replace ID PEER`",
     },
     Condition {
         kind: "data_lost",
         severity: Fault,
         check: Node(nodes::data_lost),
-        when: "A voter runs with an empty data directory.",
+        when: "A voter of a quorum cluster runs with an empty data directory.",
         advice: "mount its volume and restart it, or take it in anew with `kunci cluster repair --after 0s`",
     },
     Condition {
@@ -210,7 +241,7 @@ const CONDITIONS: &[Condition] = &[
         check: Node(nodes::syncs_slow),
         when: "More than 1 in 100 of a node's syncs in the last minute took over 100 ms, or one sync has \
                lasted over a second.",
-        advice: "look for other load on its disk; if it leads, run `kunci cluster transfer`",
+        advice: "look for other load on its disk; if it leads other members, run `kunci cluster transfer`",
     },
     Condition {
         kind: "disk",
@@ -394,13 +425,30 @@ const CONDITIONS: &[Condition] = &[
 /// The findings: first the reasons for which no lock is granted, and then the others in the order of the table.
 pub(super) fn findings(observed: &ObservedCluster, depth: Depth) -> Vec<DoctorFinding> {
     let rows = CONDITIONS.iter().filter(|row| row.severity != Risk || depth == Depth::Risks);
-    of_reasons(&observed.verdict).chain(rows.flat_map(|row| row.findings(observed))).collect()
+    let mut found: Vec<_> =
+        of_reasons(&observed.verdict).chain(rows.flat_map(|row| row.findings(observed))).collect();
+    if observed.verdict.has(VerdictReason::NoQuorum) || observed.verdict.has(VerdictReason::NoLeader) {
+        for finding in found.iter_mut().filter(|finding| needs_leader(finding.advice)) {
+            finding.advice = AFTER_LEADER;
+        }
+    }
+    found
+}
+
+/// Whether advice names a command that fails while no node leads.
+fn needs_leader(advice: &str) -> bool {
+    let mut commands = advice.split('`').skip(1).step_by(2);
+    commands.any(|command| {
+        command.starts_with("kunci ") && !WITHOUT_LEADER.iter().any(|words| command.contains(words))
+    })
 }
 
 /// One finding for each reason of a verdict.
 pub(super) fn of_reasons(verdict: &VerdictBody) -> impl Iterator<Item = DoctorFinding> {
     verdict.reasons.iter().filter_map(|notice| {
-        let mut finding = CONDITIONS.iter().find(|row| row.explains(notice))?.finding(notice.message.clone());
+        let (fact, advice) = notice.fact_and_advice();
+        let mut finding = CONDITIONS.iter().find(|row| row.explains(notice))?.finding(fact.to_owned());
+        finding.advice = advice.unwrap_or(finding.advice);
         finding.reason = Some(notice.code.clone());
         Some(finding)
     })

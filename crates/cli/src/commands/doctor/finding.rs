@@ -22,7 +22,7 @@ pub(super) struct DoctorFinding {
     #[serde(skip_serializing_if = "Option::is_none")]
     node_id: Option<u64>,
     pub(super) found: String,
-    advice: &'static str,
+    pub(super) advice: &'static str,
     /// The alert rule for the same condition, after which its runbook is named.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) alert: Option<&'static str>,

@@ -42,9 +42,11 @@ pub(super) fn unreached(node: &ObservedNode) -> Option<String> {
     Some(format!("its machine can't be looked at: {}", node.unreached.as_ref()?))
 }
 
-/// Reports a voter without data. A learner has no data either while it joins, and the cluster's own warnings name it.
+/// Reports a voter without data. A learner has no data either while it joins, and the cluster's own warnings name it. A node of a
+/// priority cluster joins again by itself.
 pub(super) fn data_lost(node: &ObservedNode) -> Option<String> {
-    (node.id != 0 && node.listed.as_ref()?.role != "learner" && node.view.as_ref()?.cluster_id.is_none())
+    let view = node.view.as_ref().filter(|view| !view.is_best_effort())?;
+    (node.id != 0 && node.listed.as_ref()?.role != "learner" && view.cluster_id.is_none())
         .then(|| "it runs with an empty data directory".to_owned())
 }
 

@@ -58,10 +58,6 @@ pub(super) struct ObservedNode {
     pub(super) unreached: Option<String>,
 }
 
-pub(super) async fn status(calls: &Calls) -> Result<ClusterBody, Error> {
-    calls.get("/cluster", &[]).await
-}
-
 impl ObservedCluster {
     /// Asks the members that `first`, the answer of `calls`, lists.
     pub(super) async fn ask(target: &Target, calls: &Calls, first: ClusterBody, depth: Depth) -> Self {
@@ -102,7 +98,7 @@ impl ObservedCluster {
             nodes.iter().find_map(|node| node.view.as_ref().filter(|view| view.leader == Some(node.id)));
         if let Some(leader) = leader
             // The leader doesn't speak for a node that is no member any more.
-            && !verdict.reasons.iter().any(|notice| notice.reason() == Some(VerdictReason::Removed))
+            && !verdict.has(VerdictReason::Removed)
         {
             (verdict.granting, verdict.reasons) = (leader.verdict.granting, leader.verdict.reasons.clone());
         }
@@ -144,7 +140,7 @@ fn calls_at(target: &Target, listed: &NodeBody) -> Result<Calls, Failure> {
 }
 
 async fn ask_node(calls: &Calls, cluster: &ClusterBody, listed: &NodeBody) -> Result<ObservedNode, Failure> {
-    let view = status(calls).await?;
+    let view: ClusterBody = calls.get("/cluster", &[]).await?;
     let metrics = Scrape::read(&calls.metrics().await?);
     let id = listed.id.to_string();
     let is_member = view.cluster_id == cluster.cluster_id

@@ -74,7 +74,10 @@ impl Clients {
 
     /// The client for reads that any node answers. It is kept as long as the nodes to ask don't change.
     fn any(&mut self, wanted: &LockQuery) -> Result<Calls, String> {
-        let best = wanted.ways.iter().take(WAYS_MAX).map(String::as_str).collect::<Vec<_>>().join(",");
+        // The reads run side by side, so one of them would go to a node that hangs.
+        let has_living = wanted.ways.iter().any(|way| !wanted.dead.contains(way));
+        let ways = wanted.ways.iter().filter(|way| !has_living || !wanted.dead.contains(way));
+        let best = ways.take(WAYS_MAX).map(String::as_str).collect::<Vec<_>>().join(",");
         self.kept.retain(|endpoints, _| *endpoints == best);
         self.of(&best)
     }

@@ -274,13 +274,13 @@ impl Model {
         said.max().map(|(_, _, leader)| leader)
     }
 
-    /// The cluster as the leader reports it, or else another node that answers, or else the node that answered last.
+    /// The cluster as the leader reports it, or else the node that answers and knows the most, or else the node that answered last.
     pub(super) fn view(&self, now: Moment) -> Option<&Cluster> {
         let leader = self.leader(now);
         let response = |node: &&Node| {
             let (at, cluster) = node.response.as_ref()?;
             let is_leader = leader.is_some() && cluster.node_id == leader && node.trouble.is_none();
-            Some((is_leader, node.trouble.is_none(), *at))
+            Some((is_leader, node.trouble.is_none(), cluster.leader.is_some(), cluster.id.is_some(), *at))
         };
         let best = self.nodes.iter().filter(|node| response(node).is_some()).max_by_key(response)?;
         best.response.as_ref().map(|(_, cluster)| cluster)

@@ -1,6 +1,6 @@
 //! Works out whether the cluster grants locks, from this node's own state. `GET /cluster` and the metrics both use it.
 
-use super::notice::{NoticeDetail, time_left};
+use super::notice::{NoticeDetail, minute_after, time_left};
 use super::warnings::NO_LEADER;
 use crate::service::{Service, refusal};
 use kunci_api::wire::{NoticeBody, VerdictReason};
@@ -22,7 +22,9 @@ impl Service {
 fn without_leader(lead: &Lead) -> Option<NoticeBody> {
     let Lead::Nobody { why, .. } = lead else { return None };
     Some(match why {
-        NoLead::NoQuorum => VerdictReason::NoQuorum.notice(format!("{NO_LEADER}, and reaches no quorum")),
+        NoLead::NoQuorum => VerdictReason::NoQuorum
+            .notice(format!("{NO_LEADER}, and reaches no quorum"))
+            .advising(VerdictReason::NO_QUORUM_ADVICE),
         NoLead::Electing => VerdictReason::NoLeader.notice(format!("{NO_LEADER}, and waits for an election")),
         NoLead::HandingOver => VerdictReason::NoLeader.notice("leadership is being handed over"),
         NoLead::Removed => VerdictReason::Removed.notice("this node was removed from its cluster"),
@@ -50,15 +52,18 @@ fn storage_low(status: &NodeStatus) -> Option<NoticeBody> {
 /// Of several closures over every resource, the one that ends last is reported.
 fn closed(table: &LockTable, detail: NoticeDetail) -> Option<NoticeBody> {
     let closure = table.view().last_closure_over(&ResourceScope::everything())?;
-    let after = if closure.id.as_str() == RESTORE_CLOSURE { " after a restore" } else { "" };
-    let until = closure.remaining_ms.map(|ms| format!("for another {}", time_left(ms)));
+    let is_restored = closure.id.as_str() == RESTORE_CLOSURE;
+    let after = if is_restored { " after a restore" } else { "" };
+    let until =
+        closure.remaining_ms.map(|ms| format!("for another {}, until {}", time_left(ms), minute_after(ms)));
     let until = until.as_deref().unwrap_or("until it is opened");
     let why = match detail {
         NoticeDetail::Shown => format!(" ({})", Quoted(closure.reason.as_str())),
         NoticeDetail::Withheld => String::new(),
     };
     let message = format!("every resource is closed{after} {until}{why}");
-    Some(VerdictReason::Closed.notice(message).ending_in(closure.remaining_ms))
+    let notice = VerdictReason::Closed.notice(message).ending_in(closure.remaining_ms);
+    Some(if is_restored { notice.advising(VerdictReason::RESTORED_ADVICE) } else { notice })
 }
 
 fn over_limit(table: &LockTable) -> Option<NoticeBody> {

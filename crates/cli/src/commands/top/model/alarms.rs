@@ -51,7 +51,7 @@ pub(super) fn of(model: &Model, now: Moment) -> Vec<String> {
 fn of_reason(notice: &NoticeBody) -> String {
     match notice.reason() {
         Some(VerdictReason::NoCluster) => {
-            "NO CLUSTER: the node belongs to none yet; form one with `kunci cluster init`".to_owned()
+            "NO CLUSTER: no node that answers belongs to one; `kunci doctor` says what to do".to_owned()
         }
         Some(VerdictReason::NoQuorum | VerdictReason::NoLeader) => {
             "NO LEADER: nothing is granted, renewed or released".to_owned()

@@ -1,0 +1,138 @@
+//! The commands believe the cluster, and not the first of their endpoints.
+
+use crate::helpers::{AtNode as _, NOBODY, has, side_by_side, until_seen};
+use kunci_harness::processes::{Ran, run};
+use kunci_harness::{Cluster, until};
+
+/// Runs a command with the nodes of these numbers as its endpoints.
+fn ask(nodes: &Cluster, endpoints: &[usize], words: &str) -> Ran {
+    let endpoints: Vec<_> = endpoints.iter().map(|index| nodes.address(*index).to_string()).collect();
+    run(nodes.command(words).env("KUNCI_ENDPOINTS", endpoints.join(",")))
+}
+
+/// Runs the commands that read, and those that take a lock. The node `first` doesn't serve, and nodes 0 and 1 do.
+fn check_commands(nodes: &Cluster, first: usize) {
+    let commands = [
+        ("cluster status", " leads"),
+        ("doctor", "looked at "),
+        ("top --once", "leader"),
+        ("audit --kind granted", "early"),
+        ("ls", "early"),
+        ("status early", "early is held"),
+        ("policy", "ttlMsMax"),
+        ("cells", "kunci cells join"),
+        ("backup save backup --retry-timeout 0s", "is saved"),
+        ("exec job --try --retry-timeout 0s -- echo works", "works"),
+    ];
+    side_by_side(commands, |(words, shown)| {
+        // These two also report a member that they can't read.
+        let may_fail = words == "doctor" || words.starts_with("audit");
+        let ran = until_seen(
+            words,
+            || ask(nodes, &[first, 0, 1], words),
+            |ran| {
+                let said = format!("{}{}", ran.stdout, ran.stderr);
+                assert!(!said.contains("cluster init") && !said.contains("cluster form"), "{words}: {said}");
+                (may_fail || ran.code == Some(0)) && said.contains(shown) && !said.contains("NO L")
+            },
+        );
+        assert!(!ran.stdout.contains("NO CLUSTER"), "{ran:?}");
+    });
+}
+
+fn serving() -> Cluster {
+    let nodes = Cluster::of(3).start();
+    nodes.done("acquire early --ttl 1h");
+    nodes
+}
+
+#[test]
+fn a_rebuilt_first_endpoint_is_passed_over_and_taken_in_as_doctor_advises() {
+    let mut nodes = serving();
+    nodes.empty(2);
+    check_commands(&nodes, 2);
+
+    let done = |words: &str| until_seen(words, || ask(&nodes, &[2, 0, 1], words), |ran| ran.code == Some(0));
+    done("cluster transfer --retry-timeout 0s");
+    has(&ask(&nodes, &[2, 0, 1], "doctor").stdout, "`kunci cluster repair --after 0s`");
+    done("cluster repair --after 0s");
+
+    let is_cured = |ran: &Ran| ran.stdout.contains("looked at 3") && !ran.stdout.contains("data_lost");
+    until_seen("it is cured", || ask(&nodes, &[2, 0, 1], "doctor"), is_cured);
+}
+
+#[test]
+fn the_members_are_changed_although_the_first_endpoint_is_new_or_removed() {
+    let mut nodes = serving();
+    nodes.start_node(3);
+    nodes.start_node(4);
+    let done = |first, words: &str| {
+        let words = format!("{words} --retry-timeout 0s");
+        until_seen(&words, || ask(&nodes, &[first, 0, 1], &words), |ran| ran.code == Some(0))
+    };
+
+    done(3, &format!("cluster replace 3 {}", nodes.peer(3)));
+    until("the old member knows", || nodes.log(2).contains("was removed from cluster"));
+    check_commands(&nodes, 2);
+    done(2, &format!("cluster add {}", nodes.peer(4)));
+    done(2, "cluster remove 5");
+}
+
+#[test]
+fn a_first_endpoint_that_is_cut_off_is_passed_over_and_named() {
+    let mut nodes = serving();
+    nodes.kill(2);
+    // The next leader has no connection to it yet, and can't reach it at this address.
+    let nowhere = NOBODY.to_string();
+    nodes.spawn(2, &["--advertise-peer", &nowhere]).until_listening();
+    until("the address is known", || nodes.status(1)["nodes"][2]["peer"] == nowhere);
+    until("it leads", || ask(&nodes, &[0, 1], "cluster transfer 2").code == Some(0));
+    let reason = || nodes.status(2)["verdict"]["reasons"][0]["code"].clone();
+    until_seen("it has no quorum", reason, |code| code == "no_quorum");
+
+    check_commands(&nodes, 2);
+
+    let is_named = |ran: &Ran| ran.stdout.contains("node 3 knows no leader, although node ");
+    until_seen("it is named", || ask(&nodes, &[2, 0, 1], "doctor"), is_named);
+}
+
+#[test]
+fn a_first_endpoint_that_hangs_is_passed_over() {
+    let nodes = serving();
+    nodes.pause(2);
+    check_commands(&nodes, 2);
+}
+
+#[test]
+fn nothing_advises_a_new_cluster_while_the_members_are_down() {
+    let mut nodes = Cluster::of(1).start();
+    nodes.kill(0);
+    nodes.start_node(1);
+    let replace = format!("cluster replace 1 {} --retry-timeout 0s", nodes.peer(1));
+
+    for words in ["cluster status", "doctor", "top --once", "ls", "policy", "cluster repair", &replace] {
+        let ran = ask(&nodes, &[1, 0], words);
+        let said = format!("{}{}", ran.stdout, ran.stderr);
+        assert!(ran.code != Some(0) && said.contains("start "), "{words}: {said}");
+        assert!(!said.contains("cluster init") && !said.contains("cluster form"), "{words}: {said}");
+    }
+
+    nodes.restart(0);
+    let add = format!("cluster add {}", nodes.peer(1));
+    assert_eq!(ask(&nodes, &[1, 0], &add).code, Some(0));
+}
+
+#[test]
+fn a_lost_node_of_a_priority_cluster_comes_back_as_doctor_advises() {
+    let mut nodes = Cluster::of(2).priority().start();
+    let doctor = |nodes: &Cluster| ask(nodes, &[1, 0], "doctor").stdout;
+    nodes.kill(1);
+    let said = until_seen("it is down", || doctor(&nodes), |said| said.contains("node 2 isn't heard of"));
+    assert!(said.contains("start an empty node") && !said.contains("cluster replace"), "{said}");
+
+    std::fs::remove_dir_all(nodes.data(1)).unwrap();
+    nodes.start_node(1);
+
+    let is_cured = |said: &String| said.contains("looked at 2 nodes") && !said.contains("heard of");
+    until_seen("it is back", || doctor(&nodes), is_cured);
+}
