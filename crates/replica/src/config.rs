@@ -3,10 +3,11 @@
 use crate::state_machine::observer::Observer;
 use crate::storage::data_directory::DirectoryError;
 use crate::storage::log_store::LogOptions;
+use crate::token_clock::{self, WrongClock};
 use kunci_core::LARGE_REQUEST_NAMES;
 use kunci_process::TaskThread;
 use kunci_transport::{ClusterId, Member, Peers, TlsError};
-use kunci_types::{NodeId, ReplicationMode};
+use kunci_types::{NodeId, ReplicationMode, Revision};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +21,8 @@ pub struct ReplicaConfig {
     pub member: Member,
     /// The replication mode. A data directory keeps its mode for life.
     pub replication: ReplicationSettings,
+    /// Whether a new cluster's tokens begin at the wall clock, and a lone voter continues there at each start.
+    pub tokens_follow_clock: bool,
     /// The interval of a leader's heartbeats.
     pub heartbeat: Duration,
     /// The least time without a leader before a node stands for election; at most twice that.
@@ -57,6 +60,7 @@ impl ReplicaConfig {
             data: data.into(),
             member,
             replication: ReplicationSettings::Quorum,
+            tokens_follow_clock: false,
             heartbeat: Duration::from_millis(50),
             election: Duration::from_millis(200),
             snapshot_every_bytes: 64 << 20,
@@ -84,6 +88,17 @@ impl ReplicaConfig {
             ..self.batch
         };
         Self { election, heartbeat: election / 4, batch, ..self }
+    }
+
+    /// The revision at which a cluster begins that is formed now, with this floor from the operator.
+    ///
+    /// # Errors
+    /// When its tokens are to begin at the clock, that can't be right, and there is no floor.
+    pub fn floor_of_new_cluster(&self, given: Option<Revision>) -> Result<Option<Revision>, OpenError> {
+        match self.tokens_follow_clock.then(token_clock::revision).transpose() {
+            Ok(at_clock) => Ok(given.max(at_clock)),
+            Err(wrong) => Ok(Some(given.ok_or(wrong)?)),
+        }
     }
 
     /// This node's id in a priority cluster; `None` in a quorum, whose leader gives the ids.
@@ -216,6 +231,12 @@ pub enum OpenError {
         /// The list.
         peers: Peers,
     },
+    /// A new cluster has nothing by which to choose its first token.
+    #[error(
+        "{0}; the fencing tokens of a new cluster begin at the clock, so set the clock; if it is right, form the cluster with \
+         --token-floor and the time in microseconds since 1970, at a node that was started with --wait-for-cluster"
+    )]
+    Clock(#[from] WrongClock),
     /// The state can't be read from the snapshot.
     #[error("restore the state from the newest snapshot: {0}")]
     State(std::io::Error),

@@ -83,6 +83,8 @@ pub enum Bug {
     NobodyStepsDown,
     /// A new leader continues after the last token that it has seen, instead of starting its own block of tokens.
     TokensGoOn,
+    /// A voter that is alone continues at the revision in its directory, and not at the clock.
+    LoneVoterBehindClock,
     /// A leader serves at a feature level below the lowest that it may.
     LowLevelServed,
     /// A leader raises the feature level without asking whether the other members support it.

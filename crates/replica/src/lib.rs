@@ -39,6 +39,7 @@ mod state_machine;
 mod storage;
 mod tasks;
 mod test_replica;
+mod token_clock;
 
 pub use config::{BatchLimits, OpenError, PrioritySettings, ReplicaConfig, ReplicationSettings};
 pub use kunci_transport::{
@@ -64,3 +65,4 @@ pub use state_machine::holders::LeaseEndSender;
 pub use state_machine::observer::{ObservedContent, ObservedEntry, Observer};
 pub use storage::{backup, data_directory, log_store, repair, snapshot_store};
 pub use test_replica::TestReplica;
+pub use token_clock::WrongClock;

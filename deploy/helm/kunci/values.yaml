@@ -38,7 +38,7 @@ replicas: 3
 # To lower `replicas`, remove the members of the last pods with `kunci cluster remove`, and give the old number here.
 shrinkFrom: 0
 
-# When nodes that are all empty form a new cluster, whose fencing tokens begin at 1: `install` (only once), `never` or `always`.
+# When nodes that are all empty form a new cluster, which knows no holder: `install` (only once), `never` or `always`.
 form: install
 
 rolloutGuard:

@@ -54,7 +54,7 @@ fn an_empty_directory_where_data_is_expected_is_refused() {
     let mut cluster = Cluster::of(1).start();
     let (data, http) = (cluster.data(0), cluster.address(0));
     acquire(http, "a", "w");
-    let line = cluster.node_mut(0).until_logged("its fencing tokens begin at 1");
+    let line = cluster.node_mut(0).until_logged("It knows no earlier holder");
     assert!(line.contains("INFO") && line.contains("--expect-data"), "{line}");
     cluster.node_mut(0).until_logged(&format!("dashboard at http://{http}/"));
     cluster.kill(0);
@@ -68,8 +68,9 @@ fn an_empty_directory_where_data_is_expected_is_refused() {
 
     // How to start a node whose data is lost for good.
     cluster.start_node(0);
-    cluster.done(&format!("cluster init --open --token-floor 5000 --endpoints http://{http}"));
-    assert!(acquire(http, "a", "w")["fencingToken"].as_u64() > Some(5_000));
+    let floor = 1_u64 << 52;
+    cluster.done(&format!("cluster init --open --token-floor {floor} --endpoints http://{http}"));
+    assert!(acquire(http, "a", "w")["fencingToken"].as_u64() > Some(floor));
 }
 
 #[test]

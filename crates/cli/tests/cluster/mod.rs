@@ -17,4 +17,5 @@ mod secure_page;
 mod sessions;
 mod systemd;
 mod tls;
+mod tokens;
 mod tracing;

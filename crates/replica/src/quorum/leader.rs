@@ -201,15 +201,16 @@ impl Quorum {
                 self.parts.machine.view(|state| (state.table.now(), state.table.revision()));
             let mut commands = vec![Command::TakeOver];
             commands.extend(self.parts.raise_at_takeover());
-            if revision < self.parts.leadership.token_floor {
-                commands
-                    .push(Command::RaiseRevision(RaiseRevision { floor: self.parts.leadership.token_floor }));
+            let floor = match self.membership().in_force.voters.len() {
+                1 => self.parts.leadership.floor_of_lone_voter(),
+                _ => self.parts.leadership.token_floor,
+            };
+            if revision < floor {
+                commands.push(Command::RaiseRevision(RaiseRevision { floor }));
             }
             self.submit(own_entry(now, commands), term).await?.written().await.ok()?;
-            // A leader must not serve if the revision couldn't be raised to `token_floor`: its tokens would be too small.
-            self.parts.machine.view(|state| {
-                (state.table.revision() >= self.parts.leadership.token_floor).then(|| state.table.now())
-            })
+            // A leader must not serve if the revision couldn't be raised to the floor: its tokens would be too small.
+            self.parts.machine.view(|state| (state.table.revision() >= floor).then(|| state.table.now()))
         })
         .await;
         match begun {

@@ -70,7 +70,8 @@ impl Replica {
     /// Forms a new cluster, whose tokens are all larger than `token_floor`, with this node as its first member.
     ///
     /// # Errors
-    /// When a node lives in the directory already, or the directory can't be used as it is.
+    /// When a node lives in the directory already, or the directory can't be used as it is. Without a floor, also when the tokens
+    /// are to begin at the clock, and that can't be right.
     pub async fn form(
         config: ReplicaConfig,
         endpoint: PeerEndpoint,
@@ -78,6 +79,7 @@ impl Replica {
     ) -> Result<Self, OpenError> {
         let node_id = config.id_by_peers()?.unwrap_or(FOUNDER);
         endpoint.check_is_for(node_id)?;
+        let token_floor = config.floor_of_new_cluster(token_floor)?;
         let replication = Some(config.replication.name());
         let expected = Expected { node_id: Some(node_id), token_floor, replication, ..Expected::default() };
         let directory = new_directory(&config.data, expected).await?;
@@ -197,7 +199,7 @@ async fn build(
     let parts = Arc::new(ReplicaParts {
         me,
         member: config.member.clone(),
-        leadership: Arc::new(Leadership::new(Arc::clone(&machine), identity.token_floor)),
+        leadership: Arc::new(Leadership::new(Arc::clone(&machine), identity.token_floor, &config)),
         log_length: LogLength::new(
             &config,
             me.node_id,

@@ -57,6 +57,8 @@ pub enum Setting {
     WaitForCluster,
     /// Whether the node refuses to start with an empty data directory.
     ExpectData,
+    /// Whether fencing tokens begin at 1, and not at the clock.
+    SmallTokens,
     /// Whether connections with other machines may be unencrypted.
     WithoutTls,
     /// Whether clients on other machines are served without authentication.
@@ -129,7 +131,7 @@ pub enum Setting {
 
 impl Setting {
     /// Every setting, in the order in which they are shown.
-    pub const ALL: [Self; 58] = [
+    pub const ALL: [Self; 59] = [
         Self::Data,
         Self::Listen,
         Self::Peer,
@@ -154,6 +156,7 @@ impl Setting {
         Self::PeerSameIssuer,
         Self::WaitForCluster,
         Self::ExpectData,
+        Self::SmallTokens,
         Self::WithoutTls,
         Self::WithoutAccess,
         Self::NodeTokenFile,

@@ -56,6 +56,8 @@ pub struct Settings {
     pub wait_for_cluster: bool,
     /// Whether an empty data directory is refused.
     pub expect_data: bool,
+    /// Whether fencing tokens begin at 1, and not at the clock.
+    pub small_tokens: bool,
     /// How log lines look.
     pub log_format: LogFormat,
     /// Which log lines are written, as directives.
@@ -134,6 +136,7 @@ impl Settings {
             client_tls,
             wait_for_cluster: switch(layers, Setting::WaitForCluster)?,
             expect_data: switch(layers, Setting::ExpectData)?,
+            small_tokens: switch(layers, Setting::SmallTokens)?,
             log_format: parse(layers, Setting::LogFormat, |text| match text {
                 "text" => Some(LogFormat::Text),
                 "json" => Some(LogFormat::Json),

@@ -9,7 +9,7 @@ use kunci_core::command::{AccessChange, ChangeAccess, Command};
 use kunci_replica::{OpenError, PeerEndpoint, Refusal, Replica, ReplicaConfig};
 use kunci_types::{
     AccessMode, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord,
-    ReplicationMode, Revision, RoleName,
+    ReplicationMode, RoleName,
 };
 use std::path::Path;
 use std::time::Duration;
@@ -31,7 +31,7 @@ impl Beginning<'_> {
         if !Replica::has_identity(&data) {
             let replica = Replica::form(self.config, self.peers, None).await?;
             info!(
-                "{}, and its fencing tokens begin at 1. From the next start on, --expect-data guards against a missing volume",
+                "{}. It knows no earlier holder. From the next start on, --expect-data guards against a missing volume",
                 formed(&data, &replica)
             );
             self.servers.enter(&replica);
@@ -50,13 +50,22 @@ impl Beginning<'_> {
         let Self { config, mut peers, servers, .. } = self;
         let (data, me, replication) =
             (config.data.clone(), config.member.clone(), config.replication.clone());
+        // A request that the clock doesn't allow is refused, and the node waits on.
+        let asked_to_form = async {
+            loop {
+                let asked = servers.http.asked_to_form().await;
+                match config.floor_of_new_cluster(asked.token_floor) {
+                    Ok(_) => break asked,
+                    Err(why) => asked.failed(why.to_string()),
+                }
+            }
+        };
         tokio::select! {
             biased;
-            asked = servers.http.asked_to_form() => {
+            asked = asked_to_form => {
                 match Replica::form(config, peers, asked.token_floor).await {
                     Ok(replica) => {
-                        let floor = asked.token_floor.unwrap_or(Revision::ZERO);
-                        info!("{}, and its fencing tokens are larger than {floor}", formed(&data, &replica));
+                        info!("{}", formed(&data, &replica));
                         // Require authentication before any client is served, so that the cluster is never open to everybody.
                         if let Some(admin) = asked.admin_token
                             && let Err(why) = require_access(&replica, admin).await
@@ -149,7 +158,7 @@ pub(super) fn check_has_data(settings: &Settings) -> Result<(), String> {
     if settings.expect_data && !Replica::has_identity(&settings.data) {
         return Err(format!(
             "data directory {} has no data of a node, and --expect-data says that it has: is its volume mounted? A node that \
-             began anew would forget every lock, and give out fencing tokens from 1 again. If it is to join a cluster as a new \
+             began anew would grant locks that are still held. If it is to join a cluster as a new \
              member, as after a restore, start it this once as `kunci server --expect-data=false --wait-for-cluster`, with its other \
              settings. If it was the only node: \"Lose a single node's data\" in docs/lost-quorum.md",
             settings.data.display()

@@ -81,6 +81,7 @@ pub(super) fn open(
         peers,
         replica: ReplicaConfig {
             replication: settings.replication.clone(),
+            tokens_follow_clock: !settings.small_tokens,
             queued_commands_max: settings.queued_commands_max,
             slow_request: settings.slow_request,
             thread: TaskThread::start("replication").map_err(ListenError::Thread)?,

@@ -23,6 +23,7 @@ pub mod workload;
 mod cells;
 mod late_writes;
 mod log;
+mod lone_voter;
 mod operator;
 mod trials;
 mod upgrade;

@@ -156,6 +156,7 @@ impl Machine {
             peers: PeerEndpoint::new(listen(PEER)?, PeerSecurity::Plain),
             replica: ReplicaConfig {
                 replication: replication(plan),
+                tokens_follow_clock: plan.tokens_follow_clock,
                 heartbeat: plan.heartbeat,
                 election: plan.election,
                 snapshot_every_bytes: plan.snapshot_every_bytes,

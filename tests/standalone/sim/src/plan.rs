@@ -82,6 +82,8 @@ pub struct Plan {
     pub upgrades: bool,
     /// Whether a release of a lower feature level forms the cluster, and all nodes then start with this release.
     pub has_old_data: bool,
+    /// Whether tokens begin at the clock, as in the product. The other runs have small tokens, which are easier to read in a trace.
+    pub tokens_follow_clock: bool,
     /// The percentage of the HTTP clients' jobs on resources that are used with all kinds of locks, not only exclusive ones.
     pub mixed_percent: u64,
     /// The bug that is injected in it; empty for none.
@@ -230,6 +232,7 @@ impl Plan {
             has_jobs: draining.is_empty(),
             upgrades,
             has_old_data: false,
+            tokens_follow_clock: false,
             cells: Some(CellsPlan {
                 nodes,
                 losses: if upgrades { 0 } else { 1 + u32::from(random.below(2) == 0) },
@@ -357,6 +360,8 @@ impl Plan {
             },
             upgrades: seed.is_multiple_of(UPGRADES_ONE_OF),
             has_old_data: seed % OLD_DATA_ONE_OF == 1,
+            // The checks need the nodes' hooks to tell a raise of the tokens from a gap in the recorded events.
+            tokens_follow_clock: cfg!(kunci_inject) && seed % OLD_DATA_ONE_OF != 1 && seed % 7 == 5,
             mixed_percent: random.between(30, 70),
             bug: "",
             priority: None,

@@ -133,8 +133,8 @@ pub(crate) struct FormArgs {
     /// If a new cluster is formed, require no authentication: anybody who can reach its nodes may use it.
     #[arg(long, group = "access")]
     open: bool,
-    /// Make every fencing token of a new cluster larger than N. N is at most 2^52. Use this when the cluster replaces a
-    /// lost cluster, whose tokens the fences remember.
+    /// Make every fencing token of a new cluster larger than N. N is at most 2^52. Tokens begin at the clock, so this is
+    /// needed only if that is wrong, or if the tokens of a lost cluster were ahead of it.
     #[arg(long, value_name = "N")]
     pub(crate) token_floor: Option<u64>,
     #[command(flatten)]
@@ -159,8 +159,8 @@ pub(crate) struct ClusterRepairArgs {
 /// `kunci cluster init`.
 #[derive(Debug, Args)]
 pub(crate) struct InitArgs {
-    /// Make every fencing token of the new cluster larger than N. N is at most 2^52. Use this when the cluster replaces
-    /// a lost cluster, whose tokens the fences remember.
+    /// Make every fencing token of the new cluster larger than N. N is at most 2^52. Tokens begin at the clock, so this is
+    /// needed only if that is wrong, or if the tokens of a lost cluster were ahead of it.
     #[arg(long, value_name = "N")]
     pub(crate) token_floor: Option<u64>,
     /// Write the first access token to this file instead of printing it. Only the file's owner can read it. If the file

@@ -143,7 +143,7 @@ fn command(node: &NodeLayout) -> io::Result<Command> {
         .args(node.redis_flush.then_some("--redis-flush"));
     command.args(node.redis_redlock.iter().map(|patterns| format!("--redis-redlock={patterns}")));
     command.args(node.redis_service_names.iter().map(|names| format!("--redis-master-names={names}")));
-    command.arg("--wait-for-cluster").stdin(Stdio::null()).kill_on_drop(true);
+    command.args(["--wait-for-cluster", "--small-tokens"]).stdin(Stdio::null()).kill_on_drop(true);
     // `KUNCI_` variables are removed: settings in the environment are meant for a single node, not for all of them.
     for (name, _) in std::env::vars_os() {
         if name.as_encoded_bytes().starts_with(b"KUNCI_") {

@@ -162,6 +162,12 @@ impl Setting {
                 "Refuse to start if the data directory is empty, for example because its volume isn't mounted. Set \
                  this once the node has joined a cluster",
             ),
+            Self::SmallTokens => (
+                "small_tokens",
+                Some("false"),
+                ValueKind::Switch,
+                "Begin fencing tokens at 1, and not at the clock. This is for tests: if the data is lost, tokens go back",
+            ),
             Self::WithoutTls => (
                 "without_tls",
                 Some("false"),

@@ -58,6 +58,13 @@ pub(super) static ALL: &[InjectedBug] = &[
         begin: || inject_bug(Bug::LevelRaisedUnasked),
     },
     InjectedBug {
+        name: "lone_voter_behind_clock",
+        what: "a node that is alone continues with the tokens in its directory, which may be an old copy",
+        breaks: &["tokens_at_clock"],
+        aim: |plan| (plan.tokens_follow_clock, plan.has_old_data, plan.priority) = (true, false, None),
+        begin: || inject_bug(Bug::LoneVoterBehindClock),
+    },
+    InjectedBug {
         name: "low_level_served",
         what: "a leader serves at the feature level of old data, without raising it",
         breaks: &["level_served"],

@@ -38,6 +38,7 @@ impl Simulation {
         let others: Vec<String> = (1..nodes).map(|_| self.add_machine()).collect();
         self.machines().values_mut().for_each(|machine| machine.may_go_back = true);
         self.start(&founder, Founding::AtOnce);
+        crate::lone_voter::check_tokens(self, &founder).await;
         for name in &others {
             self.start(name, Founding::WhenAsked);
         }
