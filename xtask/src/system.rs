@@ -26,8 +26,9 @@ const CHECKER_TARGETS: &str = "--lib --bin kunci-conformance --bin kunci-sim --t
 
 /// The system and fault tests that preload a library, by the beginning of their names. The shipped program is linked statically,
 /// and would ignore that library.
-const PRELOADING_TESTS: [&str; 7] = [
+const PRELOADING_TESTS: [&str; 8] = [
     "a_backup_is_saved_and_restored_with_expect_data",
+    "a_clock_that_is_far_ahead_uses_up",
     "a_lookup_of_five_seconds",
     "a_node_forgives_a_jumping_clock",
     "a_node_keeps_its_certificate_if",

@@ -4,6 +4,7 @@ pub(crate) mod apply;
 pub(crate) mod backup;
 pub(crate) mod codec;
 pub(crate) mod frozen;
+pub(crate) mod later_state;
 pub(crate) mod merge;
 pub(crate) mod restore_tokens;
 pub(crate) mod salvage;

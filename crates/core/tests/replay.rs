@@ -10,6 +10,7 @@ mod edges;
 pub(crate) mod harness;
 mod kept;
 mod merges;
+mod restores;
 
 use harness::names::Names;
 use harness::{parse, reading, show};

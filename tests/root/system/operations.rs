@@ -146,13 +146,12 @@ fn word_after<'a>(command: &'a str, flag: &str) -> &'a str {
 fn every_command_in_operations_does_what_it_shows() {
     let operations = include_str!("../../../docs/operations.md");
     let security = include_str!("../../../docs/security.md").replace("db1:7400", "10.5.0.1:7400");
-    // `secured::recovery` runs the last section.
-    let recovery =
-        include_str!("../../../docs/lost-quorum.md").split_once("\n## Restore a secured cluster\n");
+    // `secured::recovery` runs the section before this one.
+    let recovery = include_str!("../../../docs/lost-quorum.md").split_once("\n## With a backup\n");
     // Each part goes on with the machines that the part before has left.
     let parts = [
         ("operations", steps(operations)),
-        ("lost-quorum", steps(recovery.unwrap().0)),
+        ("lost-quorum", steps(recovery.unwrap().1)),
         ("security", steps(SECURED)),
         ("security", steps(&security)),
     ];

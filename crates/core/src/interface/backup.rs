@@ -13,7 +13,16 @@ use crate::rules::restore::number;
 use crate::state::store::RecordStore;
 use crate::state::table::LockTable;
 use alloc::sync::Arc;
-use kunci_types::{AccessTokenKind, CloseFor, ClosureId, Reason, ResourceName, ResourceScope, Revision};
+use alloc::vec::Vec;
+use kunci_types::{
+    AccessTokenKind, CloseFor, ClosureId, ClusterPolicy, Reason, ResourceName, ResourceScope, Revision,
+};
+
+/// How many sequence numbers a restore skips at least.
+const SEQUENCE_MARGIN: u64 = 1_000_000;
+/// A restore also skips 100 sequence numbers for each second of its backup's age. They have only 31 bits, so it can't skip as many as
+/// it does of tokens.
+const MS_PER_SEQUENCE_NUMBER: u64 = 10;
 
 impl LockTable {
     /// The table of a new cluster that goes on at `revision`, made from this table of a backup.
@@ -87,12 +96,6 @@ impl LockTable {
         table
     }
 
-    /// The longest TTL in ms of a session of an etcd or ZooKeeper client that has keys, or 0.
-    pub fn longest_key_session_ms(&self) -> u64 {
-        let sessions = self.store.records().all_keys().filter_map(|key| self.store.session(key.session()?));
-        sessions.map(|session| session.countdown.ttl.as_ms()).max().unwrap_or(0)
-    }
-
     /// The numbers without an end that were counted and never decreased, and so may serve as fencing tokens.
     pub fn counters(&self) -> impl Iterator<Item = (&ResourceName, i64)> {
         self.store.records().all_keys().filter_map(|key| {
@@ -109,18 +112,33 @@ impl LockTable {
         self.federation().is_some_and(|view| view.restore.is_some())
     }
 
-    /// How long a restore closes all resources by default: the default TTL of a lease or the longest TTL of a session,
-    /// whichever is longer. The keys of a session queue for a lock under other names than the lock's, so closing only their
-    /// names isn't enough.
+    /// How long a restore closes all resources by default: as long as any holder can go on without a renewal. A session may be older
+    /// than the policy, and last longer than that allows.
     pub fn close_after_restore(&self) -> CloseFor {
         let sessions = self.store.records().sessions.into_iter();
         let ttls = sessions.map(|(_, session)| session.countdown.ttl.as_ms());
-        CloseFor::from_ms(ttls.fold(self.head.policy.ttl_ms_default, u64::max))
+        CloseFor::from_ms(ttls.fold(longest_hold_ms(&self.head.policy), u64::max))
+    }
+
+    /// In a table that was just restored from a backup of this age: lets the sequence numbers of znodes skip those that the lost
+    /// cluster may have given out. A later restore skips more, and so passes an earlier one.
+    pub fn skip_sequence_numbers(&mut self, age_ms: u64) {
+        let skipped = SEQUENCE_MARGIN.saturating_add(age_ms / MS_PER_SEQUENCE_NUMBER);
+        let znodes: Vec<_> =
+            self.store.records().znodes.written().map(|znode| znode.skipping(skipped)).collect();
+        for znode in znodes {
+            self.store.restore_znode(znode);
+        }
     }
 }
 
+/// The longest that a policy lets a lease with its lock-delay, a key or a session last after a renewal, in ms.
+pub(super) fn longest_hold_ms(policy: &ClusterPolicy) -> u64 {
+    policy.ttl_ms_max.saturating_add(policy.lock_delay_ms_max).max(policy.longest_key_life_ms(0))
+}
+
 /// The access-control state without its browser sessions: a browser that logged out after the backup must stay logged out.
-fn without_logins(access: &AccessState) -> AccessState {
+pub(super) fn without_logins(access: &AccessState) -> AccessState {
     let mut kept = access.clone();
     let logins = access.tokens().filter(|(_, record)| record.kind != AccessTokenKind::Issued);
     logins.for_each(|(id, _)| kept.remove_token(id));

@@ -3,6 +3,8 @@
 //! An entry that this node can't apply may have been applied, and answered, by another node. An entry that isn't known to be
 //! committed may never have taken effect. No replica calls this code, so it depends on no feature level.
 
+use super::backup::longest_hold_ms;
+use crate::records::access_change::AccessChange;
 use crate::records::cell::{CellCommand, MigrationCommand};
 use crate::records::command::{Command, LeaseLasts};
 use crate::records::entry::Entry;
@@ -54,6 +56,8 @@ struct UnappliedBounds {
     brings_leases: bool,
     /// The highest value of each counter, and whether the counter has no end.
     counters: BTreeMap<ResourceName, (KeyValue, bool)>,
+    /// The changes that remove an access token or a caller.
+    removals: Vec<AccessChange>,
 }
 
 impl LockTable {
@@ -75,7 +79,7 @@ impl LockTable {
     }
 
     /// Finds what the entries after this table's last one may have done, without applying them. The counters that they raise are
-    /// raised in this table, so that no restore takes them back.
+    /// raised in this table, and the access tokens and callers that they remove are removed, so that no restore takes that back.
     pub fn account_for<'a>(&mut self, unapplied: impl IntoIterator<Item = &'a Entry>) -> UnappliedEffects {
         let mut bounds = UnappliedBounds::default();
         bounds.allow(self.policy());
@@ -90,6 +94,7 @@ impl LockTable {
             records.sessions.into_iter().for_each(|(_, session)| bounds.hold(Some(session.countdown.ttl), 0));
         }
         unapplied.flat_map(|entry| &entry.commands).for_each(|command| bounds.read(command));
+        bounds.removals.into_iter().for_each(|removal| self.access.restore(removal));
         let default_ttl_ms = if bounds.uses_default_ttl { bounds.default_ttl_ms } else { 0 };
         let hold_ms = bounds.ttl_ms.max(default_ttl_ms).saturating_add(bounds.delay_ms);
         let mut effects = bounds.effects;
@@ -141,7 +146,11 @@ impl UnappliedBounds {
             }
             Command::Keys(asked) => self.read_keys(&asked.request),
             Command::SetPolicy(set) => self.allow(&set.policy),
-            Command::Configure(configure) => self.allow(&configure.policy.policy),
+            Command::Configure(configure) => {
+                self.allow(&configure.policy.policy);
+                self.read_access(&configure.access.changes);
+            }
+            Command::ChangeAccess(access) => self.read_access(&access.changes),
             Command::RaiseRevision(raise) => self.reach(raise.floor),
             Command::Merge(merge) => {
                 self.brings_leases = true;
@@ -164,9 +173,15 @@ impl UnappliedBounds {
             | Command::Open(_)
             | Command::RemoveJob(_)
             | Command::TakeOver
-            | Command::RaiseFeatureLevel(_)
-            | Command::ChangeAccess(_) => {}
+            | Command::RaiseFeatureLevel(_) => {}
         }
+    }
+
+    fn read_access(&mut self, changes: &[AccessChange]) {
+        let is_removal = |change: &&AccessChange| {
+            matches!(change, AccessChange::RemoveToken { .. } | AccessChange::RemoveCaller { .. })
+        };
+        self.removals.extend(changes.iter().filter(is_removal).cloned());
     }
 
     fn read_keys(&mut self, request: &KeyRequest) {
@@ -221,6 +236,7 @@ impl UnappliedBounds {
             self.reach(part.of.seal);
         } else if let CellCommand::Adopt(_, settings) = command {
             self.allow(&settings.policy);
+            self.read_access(&settings.access);
         }
     }
 
@@ -230,8 +246,7 @@ impl UnappliedBounds {
     }
 
     fn allow(&mut self, policy: &ClusterPolicy) {
-        let of_lease = policy.ttl_ms_max.saturating_add(policy.lock_delay_ms_max);
-        self.effects.any_hold_ms = self.effects.any_hold_ms.max(of_lease).max(policy.longest_key_life_ms(0));
+        self.effects.any_hold_ms = self.effects.any_hold_ms.max(longest_hold_ms(policy));
         self.default_ttl_ms = self.default_ttl_ms.max(policy.ttl_ms_default);
     }
 

@@ -160,6 +160,15 @@ impl Znode {
         }
     }
 
+    /// It skips so many sequence numbers, but at most half of those that are left.
+    pub(crate) fn skipping(&self, count: u64) -> Self {
+        let half = SEQUENCE_END.saturating_sub(self.sequence) / 2;
+        Self {
+            sequence: self.sequence + u32::try_from(count).map_or(half, |count| count.min(half)),
+            ..self.clone()
+        }
+    }
+
     fn with_child(&self, revision: Revision, claim: ZnodeClaim) -> Self {
         let after = |taken| self.next_sequence().map_or(SEQUENCE_END, |number| number + taken);
         let sequence = match claim {

@@ -3,6 +3,7 @@
 //! A backup is a snapshot file with another header. It contains no members and no log; a restored cluster has its own.
 
 mod first_state;
+mod old_node;
 mod restore;
 mod salvage;
 
@@ -21,7 +22,7 @@ use tokio::sync::mpsc;
 pub use crate::storage::data_directory::directories_of_old_node;
 pub use crate::storage::replay::is_panic_caught;
 pub(crate) use first_state::{give_id, has_never_run};
-pub use restore::{RestoreError, RestoreOptions, RestoredCluster};
+pub use restore::{RestoreError, RestoreOptions, RestoredCluster, RulesSource};
 pub(crate) use salvage::BLOCK_BITS;
 pub use salvage::{OtherEvidence, Salvage, SalvageError};
 

@@ -24,7 +24,7 @@ use kunci_process::files::{self, Files};
 use kunci_transport::ClusterId;
 use kunci_types::{LogIndex, NodeId, ReplicationMode, Revision};
 use lock::DirectoryLock;
-pub(crate) use private::OLD_DATA;
+pub(crate) use private::{OLD_DATA, RESTORED_FROM};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

@@ -63,7 +63,7 @@ fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
     let renewed =
         call(at, "POST", "/locks/held/renew", Some(&json!({ "leaseId": held["leaseId"] }))).unwrap();
     assert_eq!(renewed.0, 409, "{renewed:?}");
-    assert!(acquire(at, "later", "b")["fencingToken"].as_u64().unwrap() > later + (1 << 40) - 10);
+    assert!(acquire(at, "later", "b")["fencingToken"].as_u64().unwrap() > later);
     assert_eq!(call(at, "GET", "/events?after=1", None).unwrap().1["code"], "compacted");
 }
 
@@ -85,8 +85,8 @@ fn tokens_grow_across_a_kill_of_a_restored_node_and_across_a_second_restore() {
     };
     let old = single();
     done(&format!("backup save {} --endpoints {}", older.display(), old.http()));
-    // The newer backup's tokens are much higher, as after a token floor.
-    done(&format!("token-floor {} --endpoints {}", 1_u64 << 41, old.http()));
+    // The newer backup's tokens are higher, as after a token floor.
+    done(&format!("token-floor {} --endpoints {}", jiff::Timestamp::now().as_microsecond(), old.http()));
     let said =
         refused(1, &format!("backup restore {} --data {} --move-old-data", older.display(), data.display()));
     assert!(said.contains("in use"), "{said}");

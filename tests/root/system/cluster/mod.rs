@@ -14,6 +14,7 @@ mod old_copy;
 mod orphans;
 mod priority;
 mod proxy;
+mod restore;
 mod series;
 mod signals;
 mod stop;

@@ -154,15 +154,9 @@ impl BackupJson {
 fn salvage_fields(salvage: &Salvage) -> Vec<(&'static str, Option<String>)> {
     let node = salvage.node_id.map_or_else(|| "an unknown node".to_owned(), |id| format!("node {id}"));
     let term = if salvage.term > 0 { format!(" of term {}", salvage.term) } else { String::new() };
-    let closes = match (salvage.close_ms_min, salvage.close_ms_default) {
-        (_, 0) => None,
-        (min, default) if min == default => Some(format!("all resources for at least {}", human(min))),
-        (min, default) => Some(format!(
-            "all resources for {}, and with --close-for for at least {}",
-            human(default),
-            human(min)
-        )),
-    };
+    let closes = (salvage.close_ms_min > 0).then(|| {
+        format!("all resources for at least {}, whatever --close-for says", human(salvage.close_ms_min))
+    });
     let mut fields = vec![
         ("from", Some(format!("the data directory of {node}, up to entry {}{term}", salvage.index))),
         ("closes", closes),

@@ -7,8 +7,9 @@ use crate::flags::replication;
 use crate::output::{Output, card};
 use crate::text::duration::{as_ms, human, parse};
 use clap::Args;
+use jiff::Timestamp;
 use kunci_api::wire::is_best_effort;
-use kunci_server::backup::{Backup, RestoreOptions, RestoredCluster, directories_of_old_node};
+use kunci_server::backup::{Backup, RestoreOptions, RestoredCluster, RulesSource, directories_of_old_node};
 use kunci_server::config::{ConfigError, Layers, Origin, Setting, Settings};
 use kunci_server::node::{check_start_after_restore, make_files_private};
 use kunci_types::{CloseFor, ClusterPolicy, NodeId, ReplicationMode, Revision};
@@ -16,6 +17,7 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// What the nodes' old settings and certificates need.
 const SETTINGS: &str = "Where expect_data is set, start the others this once with --expect-data=false.\n\
@@ -38,7 +40,8 @@ pub(super) struct RestoreArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Move the files of the lost cluster's node into a new directory inside the data directory. That node must be stopped.
-    /// Fencing tokens then continue above all that its log, its snapshots and its audit log still show.
+    /// Fencing tokens then continue above all that its log, its snapshots and its audit log still show. If the node has a later
+    /// state of the backup's cluster, the access rules come from that state.
     #[arg(long)]
     move_old_data: bool,
     /// The replication mode of the new cluster, whichever the old one had: quorum or priority. The default is the mode
@@ -51,9 +54,10 @@ pub(super) struct RestoreArgs {
     /// needed only if that clock is wrong, or if earlier tokens were ahead of it.
     #[arg(long, value_name = "N", value_parser = parse_floor)]
     token_floor: Option<Revision>,
-    /// Grant no locks for this long after the new cluster begins to serve. Give your clients' longest TTL plus their lock-delay,
-    /// or 0s if no client holds a lock. Default: the policy's default TTL, or the longest TTL of a session in the backup. If a
-    /// backup from a data directory shows that an old holder may work longer, the cluster stays closed that long.
+    /// Grant no locks for only this long after the new cluster begins to serve. Give your clients' longest TTL plus their
+    /// lock-delay, or 0s if no client holds a lock. The default is the longest time for which the policy lets any client hold a
+    /// lock without a renewal, usually 24 hours. If a backup from a data directory shows that an old holder may work longer than
+    /// you say, the cluster stays closed that long.
     #[arg(long, value_name = "DURATION", value_parser = parse_close_for)]
     close_for: Option<CloseFor>,
     /// For the backup of a cell: make a lone cluster, which grants every name. Use it only when the other cells are gone for
@@ -221,20 +225,15 @@ fn report_limits(args: &RestoreArgs, backup: &Backup, restored: &RestoredCluster
             human(restored.close_for.as_ms())
         ));
     }
-    let session_ms = backup.table.longest_key_session_ms();
-    if session_ms > restored.close_for.as_ms() && !backup.stays_closed() {
-        output.message(&format!(
-            "a session of an etcd or ZooKeeper client in the backup lasts {}, which is longer than the closure: the locks of known \
-             recipes stay closed for so long, but any other lock of that session may get a second holder",
-            human(session_ms)
-        ));
-    }
-    if args.close_for.is_none() && contents.leases + contents.keys > 0 && !backup.stays_closed() {
-        output.message(&format!(
-            "a lock that was granted after the backup gets a second holder if its TTL is above {}: if clients use longer TTLs, \
-             restore again with the longest as --close-for",
-            human(restored.close_for.as_ms())
-        ));
+    match restored.access_rules {
+        RulesSource::OldNode => {
+            output.message("the access rules had changed after the backup, so they are those of the old data directory");
+        }
+        RulesSource::Backup if contents.callers > 0 => output.message(
+            "the access rules are those of the backup, since no data directory here knows later ones: repeat each removal of an \
+             access token or a right that came after the backup",
+        ),
+        RulesSource::Backup | RulesSource::Both => {}
     }
     if contents.keys > 0 {
         output.message(
@@ -243,10 +242,7 @@ fn report_limits(args: &RestoreArgs, backup: &Backup, restored: &RestoredCluster
         );
     }
     if backup.table.znode_count() > 0 {
-        output.message(
-            "the sequence numbers of znodes go on from the backup, so those that were given out after it repeat; a znode that isn't \
-             ephemeral can be created at once, also if it is used as a lock",
-        );
+        output.message("a znode that isn't ephemeral can be created at once, also if it is used as a lock");
     }
     if backup.table.unfinished_imports().next().is_some() {
         output.message(UNFINISHED_IMPORT);
@@ -255,15 +251,17 @@ fn report_limits(args: &RestoreArgs, backup: &Backup, restored: &RestoredCluster
 
 fn human_form(body: &RestoredJson, node_id: u64) -> String {
     let since = if body.is_cell { "join" } else { "start" };
-    let time = match body.stays_closed {
-        true => "as the cluster of the backup was,".to_owned(),
-        false => format!("for {} from its {since}, or", human(body.close_ms)),
+    let closed = match (body.stays_closed, ends_at(body.close_ms)) {
+        (true, _) => "without an end, as the cluster of the backup was".to_owned(),
+        (false, at) => format!("for {} from its {since}, so at least until {at}", human(body.close_ms)),
     };
-    let closed = format!("{time} until `kunci open --all`");
+    let is_closed = body.close_ms > 0 || body.stays_closed;
+    let sooner = "once no old holder can still work, `kunci open --all` ends the closure";
     let fields = [
         ("cluster", Some(body.cluster_id.clone())),
         ("tokens", Some(format!("above {}", body.revision))),
-        ("closed", (body.close_ms > 0 || body.stays_closed).then_some(closed)),
+        ("closed", is_closed.then_some(closed)),
+        ("sooner", is_closed.then(|| sooner.to_owned())),
         ("old data", body.old_data.clone()),
     ];
     let next = match is_best_effort(body.replication) {
@@ -290,6 +288,12 @@ fn human_form(body: &RestoredJson, node_id: u64) -> String {
         body.backup.card("is restored"),
         card(&format!("{} is node {node_id} of a new cluster", body.data), &fields),
     )
+}
+
+/// The time that is `ms` from now, in UTC.
+fn ends_at(ms: u64) -> String {
+    let at = Timestamp::now().checked_add(Duration::from_millis(ms)).unwrap_or(Timestamp::MAX);
+    at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
 fn parse_floor(text: &str) -> Result<Revision, String> {

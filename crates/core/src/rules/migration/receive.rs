@@ -15,7 +15,7 @@ use kunci_types::{ClusterTime, ResourceName};
 
 impl LockTable {
     /// A time of the source in this cell's time. The source's time was `their_now` before this entry, so no end comes earlier.
-    fn own_time(&self, time: ClusterTime, their_now: ClusterTime) -> ClusterTime {
+    pub(crate) fn own_time(&self, time: ClusterTime, their_now: ClusterTime) -> ClusterTime {
         ClusterTime::from_ms(self.now().plus_ms(time.as_ms()).ms_since(their_now))
     }
 

@@ -1,13 +1,14 @@
 //! Restores a backup into the data directory of a new cluster's first node.
 
-use super::{Backup, OtherEvidence, SalvageError, first_state};
+use super::old_node::OldNode;
+use super::{Backup, first_state};
 use crate::members::FOUNDER;
-use crate::storage::data_directory::{
-    DataDirectory, OLD_DATA, check_no_unfinished_restore, directories_of_old_node,
-};
+use crate::storage::data_directory::{DataDirectory, OLD_DATA, RESTORED_FROM, check_no_unfinished_restore};
 use crate::storage::directory_error::{DirectoryError, doing};
+use crate::storage::durable::replace_file;
 use crate::storage::identity::{Identity, draw_cluster_id};
 use crate::storage::replay::caught;
+use crate::token_clock::{self, WrongClock};
 use kunci_core::cell::RESTORE_CLOSURE;
 use kunci_core::command::{Command, Entry};
 use kunci_core::{LockTable, Restore, RestoreDoubt, RestoreInputs, RestoredKind, Snapshot};
@@ -28,7 +29,7 @@ pub struct RestoreOptions {
     /// Whether the backup of a cell becomes a lone cluster, which owns every name.
     pub leaves_federation: bool,
     /// Whether the files of an earlier node in the data directory are moved to [`RestoredCluster::old_data`]. Tokens then continue
-    /// above that node's too.
+    /// above that node's too. If its state is later than the backup, its access rules count, and its holders stay protected.
     pub moves_old_data: bool,
     /// The highest revision in the audit log of that earlier node. It shows tokens that a damaged log has lost.
     pub audited_revision: u64,
@@ -58,6 +59,26 @@ pub struct RestoredCluster {
     pub close_for: CloseFor,
     /// Whether it is a cell, which owns nothing until it has replaced the lost one in its federation.
     pub is_cell: bool,
+    /// Where its access rules come from.
+    pub access_rules: RulesSource,
+}
+
+/// Where the access rules of a restored cluster come from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RulesSource {
+    /// The backup. No later state is known.
+    Backup,
+    /// The backup, and the earlier node's later state has the same rules.
+    Both,
+    /// The earlier node's later state, in which they had changed.
+    OldNode,
+}
+
+/// The first state of a restored cluster.
+struct FirstState {
+    table: LockTable,
+    close_for: CloseFor,
+    access_rules: RulesSource,
 }
 
 impl RestoredCluster {
@@ -91,6 +112,12 @@ pub enum RestoreError {
          backup or a later release"
     )]
     Broken(String),
+    /// The clock can't be right.
+    #[error(
+        "{0}; the clock decides where fencing tokens continue, so set it, or give --token-floor with a number above every token that \
+         was granted (see \"Tokens after a restore\" in docs/lost-quorum.md)"
+    )]
+    Clock(#[from] WrongClock),
     /// The clock can't be right, or wasn't when the backup was saved.
     #[error(
         "this machine's clock is {:.3} s before the time at which the backup was saved, and the clock decides where fencing tokens \
@@ -104,8 +131,8 @@ pub enum RestoreError {
     },
     /// The clock doesn't order the restores of this backup's cluster.
     #[error(
-        "the backup's fencing tokens are ahead of the clock, so another restore may have gone higher than this one would; if no \
-         other backup of this cluster was restored, give --token-floor {floor}, and otherwise a floor above the tokens of that \
+        "the backup's fencing tokens are ahead of the clock, so another restore may have gone higher than this one would; if this \
+         cluster has not been restored since the backup, give --token-floor {floor}, and otherwise a floor above the tokens of that \
          restore (see \"Tokens after a restore\" in docs/lost-quorum.md)"
     )]
     AheadOfClock {
@@ -150,9 +177,13 @@ impl Backup {
         }
         let moves_old_data = options.moves_old_data
             || check_no_unfinished_restore(&*kunci_process::files::current(), data).is_err();
-        let at_least = moves_old_data.then(|| above_old_data(data, options.audited_revision)).flatten();
-        let (mut table, revision, close_for) =
-            self.restored_table(options, at_least.unwrap_or(Revision::ZERO))?;
+        let old = if moves_old_data {
+            OldNode::read(data, options.audited_revision, self)
+        } else {
+            OldNode::default()
+        };
+        let FirstState { mut table, close_for, access_rules } = self.first_state(options, &old)?;
+        let revision = table.revision();
         let cluster_id = draw_cluster_id(data)?;
         table.set_restored_cell((!options.leaves_federation).then_some(cluster_id));
         let is_cell = table.federation().is_some();
@@ -167,10 +198,12 @@ impl Backup {
             token_floor: revision,
             has_started: true,
         };
-        let restored = RestoredCluster { cluster_id, revision, close_for, is_cell };
+        let restored = RestoredCluster { cluster_id, revision, close_for, is_cell, access_rules };
         let old_data = moves_old_data.then(|| restored.old_data(data));
         let fill = async |stores| {
-            first_state::write(stores, &table).await.map_err(doing("fill data directory", data))
+            first_state::write(stores, &table).await.map_err(doing("fill data directory", data))?;
+            let (file, lineage) = (data.join(RESTORED_FROM), old.restored_from(self));
+            replace_file(&*kunci_process::files::current(), &file, lineage.as_bytes()).await
         };
         DataDirectory::make_filled(data, identity, old_data.as_deref(), fill).await?;
         Ok(restored)
@@ -190,7 +223,7 @@ impl Backup {
     /// When that restore would fail even with a token floor, or no node could start from its result.
     pub fn check_restore(&self) -> Result<Revision, RestoreError> {
         let options = RestoreOptions { token_floor: Some(Revision::ZERO), ..RestoreOptions::default() };
-        self.restored_table(options, Revision::ZERO).map(|(_, revision, _)| revision)
+        self.first_state(options, &OldNode::default()).map(|state| state.table.revision())
     }
 
     /// Whether its restore as a quorum needs a token floor, whatever the clock shows then.
@@ -202,15 +235,31 @@ impl Backup {
         )
     }
 
-    fn restored_table(
-        &self,
-        options: RestoreOptions,
-        at_least: Revision,
-    ) -> Result<(LockTable, Revision, CloseFor), RestoreError> {
-        let revision = self.revision_after_restore(options, kunci_process::wall_time())?.max(at_least);
-        let close_for = self.close_for(options.close_for);
-        let table = new_cluster(&self.table, revision, close_for).map_err(RestoreError::Broken)?;
-        Ok((table, revision, close_for))
+    fn first_state(&self, options: RestoreOptions, old: &OldNode) -> Result<FirstState, RestoreError> {
+        let now = match token_clock::time() {
+            Err(wrong) if options.token_floor.is_none() => return Err(wrong.into()),
+            time => time.ok(),
+        };
+        let revision = self.revision_after_restore(options, now)?.max(old.revision.unwrap_or(Revision::ZERO));
+        let of_old_node = old.later.as_ref().filter(|_| options.close_for.is_none());
+        let close_for = of_old_node
+            .into_iter()
+            .map(|later| later.close_for(None))
+            .fold(self.close_for(options.close_for), longer);
+        let age_ms =
+            now.zip(self.header.saved_at_ms).map_or(0, |(now, saved)| now.as_ms().saturating_sub(saved));
+        let state = caught(|| {
+            let mut table = self.table.after_restore(revision, close_for);
+            let has_other_rules = old.later.as_ref().map(|later| table.correct_by(&later.table));
+            table.skip_sequence_numbers(age_ms);
+            let access_rules = match has_other_rules {
+                None => RulesSource::Backup,
+                Some(false) => RulesSource::Both,
+                Some(true) => RulesSource::OldNode,
+            };
+            FirstState { table, close_for, access_rules }
+        });
+        state.and_then(|state| check_first_table(&state.table).map(|()| state)).map_err(RestoreError::Broken)
     }
 
     /// How long all resources are closed. The operator's choice can't end what is known to protect a holder: the rest of an earlier
@@ -251,36 +300,20 @@ impl Backup {
     }
 }
 
-/// A revision above every sign of a token in the earlier node's files. They show tokens that got ahead of the clock after the backup.
-fn above_old_data(data: &Path, audited_revision: u64) -> Option<Revision> {
-    let now = kunci_process::wall_time();
-    let above = |revision_seen| {
-        let (kind, token_floor) = (RestoredKind::Quorum, Some(Revision::ZERO));
-        let inputs = RestoreInputs { kind, saved_at: now, now, revision_seen, token_floor };
-        LockTable::new().revision_after_restore(inputs).ok()
-    };
-    // The time is used only if the log has no entry with one, and then the node has granted nothing.
-    let evidence = OtherEvidence { revision: 0, made_at_ms: now.map(WallTime::as_ms) };
-    let above_directory = |old: &PathBuf| match Backup::salvage_any_part(old, evidence) {
-        Ok(state) => state.check_restore().ok(),
-        Err(SalvageError::NoState { revision_seen, .. }) => above(revision_seen),
-        Err(SalvageError::Directory(_)) => None,
-    };
-    directories_of_old_node(data).iter().filter_map(above_directory).chain(above(audited_revision)).max()
+fn longer(one: CloseFor, other: CloseFor) -> CloseFor {
+    CloseFor::from_ms(one.as_ms().max(other.as_ms()))
 }
 
 /// Fails unless a backup of `table` can be read, and a new cluster can begin from it.
 pub(super) fn check_new_cluster(table: &LockTable) -> Result<(), String> {
     let read = read_back(&table.snapshot().without_outcomes())?;
-    new_cluster(&read, read.revision(), read.close_after_restore()).map(drop)
+    check_first_table(&caught(|| read.after_restore(read.revision(), read.close_after_restore()))?)
 }
 
-/// The first table of a restored cluster. It is tried as a node will use it: read from a snapshot, and taken over by a leader.
-fn new_cluster(table: &LockTable, revision: Revision, close_for: CloseFor) -> Result<LockTable, String> {
-    let table = caught(|| table.after_restore(revision, close_for))?;
+/// Tries the first table of a restored cluster as a node will use it: read from a snapshot, and taken over by a leader.
+fn check_first_table(table: &LockTable) -> Result<(), String> {
     let mut read = read_back(&table.snapshot())?;
-    caught(|| read.apply(&Entry::new(table.now(), vec![Command::TakeOver])))?;
-    Ok(table)
+    caught(|| read.apply(&Entry::new(table.now(), vec![Command::TakeOver]))).map(drop)
 }
 
 /// Encodes a state and decodes it again. That checks its invariants, and that its indexes have counted its records correctly.

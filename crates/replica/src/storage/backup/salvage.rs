@@ -283,8 +283,8 @@ impl DirectoryRemains {
     }
 }
 
-const UNREAD: &str = "some entries can't be read, so a restore closes all resources for the longest time that the policy allows a \
-    holder, unless it gets --close-for; if they had a token floor or an import, restore with --token-floor";
+const UNREAD: &str =
+    "some entries can't be read; if they had a token floor or an import, restore with --token-floor";
 const OF_QUORUM: &str = "other nodes may have later entries: make a backup from each directory that is left, and verify them together";
 const OF_PRIORITY: &str = "a priority cluster answers before it writes, so the last changes may be missing, and other nodes may have \
     later ones: make a backup from each directory that is left, and verify them together";

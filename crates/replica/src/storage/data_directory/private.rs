@@ -9,11 +9,14 @@ use std::io;
 use std::path::Path;
 
 /// The node's own files and directories, in the order in which they are made private.
-const OWN: [&str; 6] = ["log", "snapshots", "identity", "identity.tmp", "lock", DIVERGED];
+const OWN: [&str; 8] =
+    ["log", "snapshots", "identity", "identity.tmp", "lock", DIVERGED, RESTORED_FROM, "restored-from.tmp"];
 /// The prefix of the audit log's files.
 const AUDIT: &str = "audit";
 /// The prefix of a directory to which a restore has moved an earlier node's files.
 pub(crate) const OLD_DATA: &str = "replaced-by-";
+/// The file in which a restore records which clusters the new one continues.
+pub(crate) const RESTORED_FROM: &str = "restored-from";
 /// The file that a restore makes before it changes anything else.
 pub(super) const RESTORING: &str = "restoring";
 
