@@ -78,14 +78,14 @@ func (l *Lock) giveUp(reason Reason, release *wire.Request, tell func() *Error) 
 		defer c.keeper.released(l.session)
 		return tell()
 	}
-	if loss.Certainty == Unknown {
+	if loss.Certainty == Unknown || loss.Reason == ReasonForced || loss.Reason == ReasonUnknown {
 		c.releaseInBackground(*release, l.session)
 	}
 	return loss
 }
 
-// releaseInBackground is for a lease that the cluster may still count as current, and that would keep
-// others waiting.
+// releaseInBackground is for a lease that would keep others waiting: the cluster may still count it as
+// current, or it was forced, and the cluster waits for its holder to let go.
 func (c *cell) releaseInBackground(request wire.Request, s *session) {
 	c.life.background(func() { c.release(&request, s) })
 }

@@ -13,6 +13,7 @@ mod cluster;
 mod code;
 mod event;
 mod feature_level;
+mod force;
 mod grant;
 pub mod import;
 mod invalid;
@@ -68,6 +69,7 @@ pub use cluster::{ClusterBody, LiveBody, NodeBody, ReadyBody};
 pub use code::{Applied, Code};
 pub use event::{EventBody, HistoryBody, REASON_HOLD_LIMIT};
 pub use feature_level::{RaiseLevelBody, RaiseLevelRequest};
+pub use force::{ForceMode, ForcedLeaseBody};
 pub use grant::{
     CancelAnswer, CancelBody, ForceReleaseBody, GrantBody, QueuedBody, ReleaseBody, RenewBody, RenewManyBody,
     RenewResult,

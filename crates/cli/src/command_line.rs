@@ -153,10 +153,9 @@ pub(crate) enum Command {
     Doctor(DoctorArgs),
     /// End another client's lease.
     ///
-    /// The next waiter can get the lock while the old holder is still working, so protect the data with a fence
-    /// (docs/fencing.md). A connected `kunci exec`, or a program on kunci's client, learns of the loss within a second.
-    /// An HTTP or Redis client learns of it at its next renewal, usually within a third of the TTL. For example, that can
-    /// take 20 minutes with a TTL of one hour. Most etcd and ZooKeeper clients never learn of it.
+    /// The holder is told and gets no renewal. The lock passes on when the holder lets go or its lease runs out, and the
+    /// command returns then. Interrupting the command doesn't stop that. A lock without an end, such as Terraform's,
+    /// passes on at once.
     ///
     /// Example: `kunci force-release orders/42 --token 17 --reason 'worker-7 hangs'`
     #[command(after_help = CODES)]

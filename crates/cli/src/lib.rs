@@ -8,6 +8,7 @@ mod commands;
 mod exit;
 mod files;
 mod flags;
+mod forcing;
 mod output;
 mod serving;
 mod text;

@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod backup;
 pub(crate) mod cells;
+pub(crate) mod force;
 pub(crate) mod jobs;
 pub(crate) mod sessions;
 pub(crate) mod watch;
@@ -24,9 +25,8 @@ use bytes::Bytes;
 use cells::ChangeInCells;
 use kunci_api::wire::{
     CancelAnswer, Cancelled, CloseRequest, ClosedBody, ClosuresBody, FencingRejection, FencingRejectionBody,
-    FencingRejectionRequest, ForceReleaseBody, ForceReleaseRequest, Forced, GrantBody, HistoryBody, ListBody,
-    LiveBody, OpenedBody, PolicyAnswer, PolicyChangeRequest, Proof, QueueBody, ReadyBody, ReleaseBody,
-    RenewBody, Renewed, StatusBody,
+    FencingRejectionRequest, GrantBody, HistoryBody, ListBody, LiveBody, OpenedBody, PolicyAnswer,
+    PolicyChangeRequest, Proof, QueueBody, ReadyBody, ReleaseBody, RenewBody, Renewed, StatusBody,
 };
 use kunci_types::{CloseFor, LeaseId, ResourceName};
 use serde::de::DeserializeOwned;
@@ -291,33 +291,6 @@ impl Calls {
     /// As [`Calls::watch`], after the cursor of a list or of an earlier watch. A revision is a cursor too.
     pub fn watch_from(&self, prefix: Option<String>, cursor: Option<String>) -> Watch {
         Watch::new(self.context().clone(), self.cell.clone(), prefix, cursor)
-    }
-
-    /// Ends another client's lease.
-    ///
-    /// # Errors
-    /// [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if the token isn't that of a current lease, and the [common
-    /// errors](crate::Error#common-errors).
-    pub async fn force_release(
-        &self,
-        resource: &ResourceName,
-        forced: &Forced,
-    ) -> Result<ForceReleaseBody, Error> {
-        let path = format!("{}/force-release", lock_path(resource));
-        self.call(HttpCall::post(path, &ForceReleaseRequest::from(forced))).await
-    }
-
-    /// As [`Calls::force_release`], but also deletes a key that is data, such as a counter.
-    ///
-    /// # Errors
-    /// As [`Calls::force_release`].
-    pub async fn force_delete(
-        &self,
-        resource: &ResourceName,
-        forced: &Forced,
-    ) -> Result<ForceReleaseBody, Error> {
-        let path = format!("{}/force-release", lock_path(resource));
-        self.call(HttpCall::post(path, &ForceReleaseRequest::from(forced).deleting_data())).await
     }
 
     /// Creates a closure: a maintenance block that stops new grants of a resource or a prefix. If a closure with

@@ -1,11 +1,14 @@
 //! The calls for observers and operators: lists, queues, history, events and forced releases.
 
+use crate::calls::force::FORCE_ROUND;
 use crate::calls::watch::{Watch, Watched};
 use crate::calls::{Calls, PageRequest};
 use crate::client::Client;
 use crate::error::Error;
 use crate::protocol::status::Status;
-use kunci_api::wire::{Code, EventBody, Forced, ListedBody, Problem, WaiterBody};
+use kunci_api::wire::{
+    Code, EventBody, ForceMode, ForceReleaseRequest, Forced, ListedBody, Problem, WaiterBody,
+};
 use kunci_types::{FencingToken, Reason, ResourceName};
 use std::time::Duration;
 
@@ -80,7 +83,7 @@ impl Client {
     /// let listed = client.list("orders/").await?;
     /// assert_eq!(listed[0].resource, "orders/42");
     ///
-    /// client.force_release("orders/42", lock.grant_token(), "its machine is gone").await?;
+    /// client.force_release_now("orders/42", lock.grant_token(), "its machine is gone").await?;
     /// assert!(client.list("orders/").await?.is_empty());
     /// let history = client.history("orders/42").await?;
     /// assert!(history.iter().any(|event| event.kind == "forced"));
@@ -205,13 +208,13 @@ impl Client {
     }
 
     /// Ends the lease with this [grant token](crate::HeldLock::grant_token), without its holder's proof. Its holder and
-    /// the history show `reason`.
+    /// the history show `reason`. It returns when the lock has passed on: when the holder has released it, or its lease has run out.
     ///
     /// ```no_run
     /// # use kunci_client::*;
     /// # async fn example(client: Client) -> Result<(), Error> {
     /// if let Status::Held { token, .. } = client.status("orders/42").await? {
-    ///     client.force_release("orders/42", token, "its machine is gone").await?;
+    ///     client.force_release("orders/42", token, "it hangs").await?;
     /// }
     /// # Ok(()) }
     /// ```
@@ -226,8 +229,36 @@ impl Client {
         token: FencingToken,
         reason: impl AsRef<str>,
     ) -> Result<(), Error> {
-        let reason = Reason::parse(reason.as_ref()).map_err(Error::invalid)?;
-        Calls::of(self).force_release(&name(resource)?, &Forced { token, reason }).await.map(drop)
+        self.force(resource.as_ref(), token, reason.as_ref(), FORCE_ROUND).await
+    }
+
+    /// As [`Client::force_release`], but the lock passes on at once. It is for a holder that is known to be dead: a living one would
+    /// work beside the next.
+    ///
+    /// # Errors
+    /// As [`Client::force_release`].
+    pub async fn force_release_now(
+        &self,
+        resource: impl AsRef<str>,
+        token: FencingToken,
+        reason: impl AsRef<str>,
+    ) -> Result<(), Error> {
+        self.force(resource.as_ref(), token, reason.as_ref(), ForceMode::Now).await
+    }
+
+    async fn force(
+        &self,
+        resource: &str,
+        token: FencingToken,
+        reason: &str,
+        mode: ForceMode,
+    ) -> Result<(), Error> {
+        let (calls, forced) =
+            (Calls::of(self), Forced { token, reason: Reason::parse(reason).map_err(Error::invalid)? });
+        let body = calls
+            .force_release(&name(resource)?, &ForceReleaseRequest::from(&forced).with_mode(mode))
+            .await?;
+        calls.until_passed_on(&body.waits_for, &forced.reason).await
     }
 }
 

@@ -3,9 +3,10 @@
 //! The next release may change any of this. Programs use the crate's root.
 
 pub use crate::calls::PageRequest;
-pub use crate::calls::access::{AskedRight, LeasesOfCaller};
+pub use crate::calls::access::AskedRight;
 pub use crate::calls::backup::BackupStream;
 pub use crate::calls::cells::ChangeInCells;
+pub use crate::calls::force::FORCE_ROUND;
 pub use crate::lease::clock::MovableClock;
 pub use crate::lease::timing::safety_margin;
 pub use crate::network::tls::is_tls_refusal;

@@ -131,14 +131,18 @@ async fn a_renewal_that_is_stuck_holds_up_no_release() {
 async fn after_a_known_loss_a_release_returns_at_once() {
     let fake = Fake::three();
     let client = fake.client().await;
-    let lock = hold(&client, s(5)).await;
-    fake.end("r", "forced");
-    lock.lost().await;
-    let began_at = Instant::now();
-    let error = lock.release().await.unwrap_err();
-    assert_eq!(error.kind(), &ErrorKind::Lost(Loss::Ended(Ending::Forced)));
-    assert_eq!(fake.count(Op::Release), 0, "there is nothing to release");
+    // Only a forced lock stays closed until its holder lets go.
+    for (word, how, releases) in [("expired", Ending::Expired, 0), ("forced", Ending::Forced, 1)] {
+        let lock = hold(&client, s(5)).await;
+        fake.end("r", word);
+        lock.lost().await;
+        let error = lock.release().await.unwrap_err();
+        assert_eq!(error.kind(), &ErrorKind::Lost(Loss::Ended(how)));
+        tokio::time::sleep(s(1)).await;
+        assert_eq!(fake.count(Op::Release), releases, "{word}");
+    }
 
+    let began_at = Instant::now();
     let lock = hold(&client, s(5)).await;
     fake.all(&NodeCondition::Blackhole);
     assert_eq!(lock.lost().await, Loss::Deadline);

@@ -48,7 +48,7 @@ fn readers_share_a_fence_epoch_and_a_forced_release_ends_only_one_of_them() {
         let status = client.status("r").await.unwrap();
         assert!(matches!(status, Status::Held { holders: 2, sharing: Sharing::Shared, .. }), "{status:?}");
 
-        client.force_release("r", second.grant_token(), "a test").await.unwrap();
+        client.force_release_now("r", second.grant_token(), "a test").await.unwrap();
         assert_eq!(second.lost().await, Loss::Ended(Ending::Forced));
         first.release().await.unwrap();
         assert!(client.lock("r").try_acquire().await.unwrap().token() > second.grant_token());
@@ -89,7 +89,7 @@ fn a_request_for_several_holds_none_while_it_waits_and_leaves_every_queue() {
         until_waiters(client, "c", 0).await;
         let both = client.locks(["c", "a"]).try_acquire().await.unwrap();
         assert_eq!(both.resources().iter().map(ResourceName::as_str).collect::<Vec<_>>(), ["a", "c"]);
-        client.force_release("c", both.token(), "a test").await.unwrap();
+        client.force_release_now("c", both.token(), "a test").await.unwrap();
         assert_eq!(both.lost().await, Loss::Ended(Ending::Forced));
     });
 }

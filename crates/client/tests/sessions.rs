@@ -11,7 +11,7 @@ mod own_thread;
 mod unfinished_work;
 
 use futures::future::try_join_all;
-use kunci_api::wire::{Forced, ListedSessionBody, Proof, parse_session_id};
+use kunci_api::wire::{ForceMode, ListedSessionBody, Proof, parse_session_id};
 use kunci_client::blocking::BlockingClient;
 use kunci_client::unstable::MovableClock;
 use kunci_client::unstable::wire::Calls;
@@ -95,14 +95,13 @@ fn a_lock_with_metadata_is_in_the_session_and_hears_of_its_end() {
             assert_eq!(lease_counts(&client).await, [2]);
 
             let (calls, reason) = (Calls::of(&client), Reason::parse("a test")?);
-            let forced = Forced { token: noted.grant_token(), reason: reason.clone() };
-            calls.force_release(noted.resource(), &forced).await?;
+            client.force_release_now("noted", noted.grant_token(), "a test").await?;
             assert_eq!(timeout(HANG, noted.lost()).await?, Loss::Ended(Ending::Forced));
             assert_eq!(several.state(), State::Held);
 
             let id = parse_session_id("id", &sessions(&client).await[0].session_id)?;
             assert_eq!(calls.session(id, None, Some(1)).await?.leases[0].resource, "a");
-            calls.force_end_session(id, &reason).await?;
+            calls.force_end_session(id, &reason, ForceMode::Now).await?;
             assert_eq!(timeout(HANG, several.lost()).await?, Loss::Ended(Ending::Forced));
             take(&client, "a").await.release().await?;
             client.close().await;

@@ -152,6 +152,8 @@ pub enum Bug {
     JobStandbysStay,
     /// A move leaves the record of a job behind.
     JobStaysInMove,
+    /// A forced lock passes on before the deadline of a holder that hasn't let go.
+    ForcedPassesEarly,
     /// The simulator changes the table or its entries itself. The table only skips its own invariants.
     InSimulator,
 }

@@ -42,6 +42,7 @@ pub mod command {
     pub use crate::records::access_change::AccessChange;
     pub use crate::records::command::*;
     pub use crate::records::entry::{Entry, Provenance};
+    pub use crate::records::handover::Handover;
     pub use crate::records::merge::Merge;
 }
 
@@ -71,6 +72,7 @@ pub mod session {
 /// Read-only views of the lock table.
 pub mod view {
     pub use crate::records::closure::ClosureView;
+    pub use crate::rules::forced::ForcedView;
     pub use crate::rules::status::{HeldView, ListedResource, ResourceStatus, WITHOUT_END_MS, WaiterView};
     pub use crate::state::view::View;
 }

@@ -12,6 +12,7 @@ pub mod event;
 pub(crate) mod feature_level;
 pub(crate) mod federation;
 pub(crate) mod fingerprint;
+pub(crate) mod handover;
 pub(crate) mod head;
 pub(crate) mod holding;
 pub mod import;

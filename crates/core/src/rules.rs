@@ -3,6 +3,7 @@
 pub(crate) mod cell;
 pub(crate) mod due;
 pub(crate) mod effects;
+pub(crate) mod forced;
 pub(crate) mod grace;
 pub(crate) mod grant;
 pub(crate) mod hand_off;

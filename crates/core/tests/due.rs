@@ -2,8 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use kunci_core::command::{
-    Acquire, AskKeys, CloseResources, Command, Entry, ForceRelease, LeaseLasts, OpenResources, Proof,
-    RaiseFeatureLevel, Release, Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
+    Acquire, AskKeys, CloseResources, Command, Entry, ForceRelease, Handover, LeaseLasts, OpenResources,
+    Proof, RaiseFeatureLevel, Release, Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
 };
 use kunci_core::event::{EventKind, ResourceChange};
 use kunci_core::key::{KeyOperation, KeyRequest, KeySelection, Transaction};
@@ -206,7 +206,12 @@ fn an_overdue_lease_expires_before_an_acquire_or_a_release_can_see_it() {
     let (forced, retried) = (token(&mut table, last - 2), token(&mut table, last - 3));
     let release =
         Release { resource: name(last - 1), proof: proof(last - 1), close_for: None, session: None };
-    let force = ForceRelease { resource: name(last - 2), token: forced, reason: Reason::from_log("why") };
+    let force = ForceRelease {
+        resource: name(last - 2),
+        token: forced,
+        reason: Reason::from_log("why"),
+        handover: Handover::Now,
+    };
     let commands = vec![
         acquire(last + 1, name(last), Wait::Try),
         Command::Release(release),

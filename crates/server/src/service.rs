@@ -18,6 +18,7 @@ mod closure;
 mod cluster;
 mod counters;
 mod draw;
+mod force;
 mod hidden;
 mod import;
 mod jobs;
@@ -46,6 +47,8 @@ pub use change::Change;
 pub use changed::{Changed, GrantedLease, WaitingAcquire};
 pub use counters::Counters;
 pub(crate) use draw::draw_request_id;
+pub use force::Forcing;
+pub(crate) use force::{AWAITED_NAMED_MAX, WaitsFor};
 pub(crate) use jobs::JobsQuery;
 pub use key_data::ForcedData;
 pub(crate) use key_intent::KeyIntent;
@@ -58,14 +61,14 @@ pub use view::event_body;
 use crate::audit::Audit;
 use crate::trace;
 use kunci_api::wire::{
-    Code, FencingRejection, FencingRejectionBody, ForceReleaseBody, Forced, PolicyAnswer, PolicyBody,
-    PolicyChangeRequest, Problem, Proof,
+    Code, FencingRejection, FencingRejectionBody, PolicyAnswer, PolicyBody, PolicyChangeRequest, Problem,
+    Proof,
 };
-use kunci_core::command::{Command, ForceRelease, SetPolicy};
-use kunci_core::reply::{ForceReleaseReply, Reply, SetPolicyReply};
+use kunci_core::command::{Command, SetPolicy};
+use kunci_core::reply::{Reply, SetPolicyReply};
 use kunci_replica::measures::{Histogram, Measures};
 use kunci_replica::{ClusterId, LogAnswer, NodeStatus, Position, Readings, Refusal, Replica};
-use kunci_types::{ClusterPolicy, ResourceName, ResourceScope, Revision};
+use kunci_types::{ClusterPolicy, ResourceScope, Revision};
 use rate::RequestRates;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -224,66 +227,6 @@ impl Service {
     fn astray<T>(&self, reply: &LogAnswer<T>) -> Box<Refused> {
         tracing::error!(position = %reply.position, "the log answered another kind of command");
         self.refused_at(Problem::new(Code::OutcomeUnknown, "the answer can't be read; ask again"), reply)
-    }
-
-    /// Force-releases a lease for an operator.
-    ///
-    /// # Errors
-    /// When another lease or none is current, the key is data that must be kept, or the node can't decide.
-    pub async fn force_release(
-        &self,
-        resource: ResourceName,
-        forced: Forced,
-        data: ForcedData,
-        from: &CallSource,
-    ) -> Outcome<ForceReleaseBody> {
-        let Forced { token, reason } = forced;
-        let mut admitted = self.admit_for(from, CallKind::ForceRelease, &resource).await?;
-        // An etcd or ZooKeeper client holds the lock by a key with a longer name, and ending that key needs the right for that name.
-        // A waiter's key isn't meant: some clients don't notice its deletion, and then take the lock together with the next waiter.
-        let key = self.replica.local_view(|table| {
-            let view = table.view();
-            view.queued_key(&resource, token).filter(|key| !view.is_waiting_key(key))
-        });
-        let key = key.value;
-        if let Some(key) = &key {
-            admitted = self.admit_for(from, CallKind::ForceRelease, key).await?;
-        }
-        let resource = key.unwrap_or(resource);
-        let kind =
-            self.replica.local_view(|table| key_data::data_kind(&table.view(), &resource, token)).value;
-        if let (Some(kind), ForcedData::Kept) = (kind, data) {
-            return Err(self.refuse(not_released(key_data::data_is_kept(&resource, kind))));
-        }
-        let notice = self.replica.local_view(|table| table.force_notice(&resource, token, &reason)).value;
-        let command = ForceRelease { resource: resource.clone(), token, reason: reason.clone() };
-        let answered = self.propose(Command::ForceRelease(command), &admitted).await?;
-        match &answered.value {
-            Reply::ForceRelease(ForceReleaseReply::Forced { owner }) => {
-                tracing::warn!(%resource, holder = %owner, %token, %reason, "a lease was ended by force");
-                notice.iter().for_each(|notice| self.send_notice(notice));
-                Ok(Stamped {
-                    body: ForceReleaseBody {
-                        released: true,
-                        holder: owner.to_string(),
-                        fencing_token: token.get(),
-                        revision: answered.revision.get(),
-                    },
-                    position: answered.position,
-                })
-            }
-            Reply::ForceRelease(ForceReleaseReply::OtherToken { held_by }) => {
-                Err(self.refused_at(not_released(refusal::other_lease(token, held_by)), &answered))
-            }
-            Reply::ForceRelease(ForceReleaseReply::NotHeld) => {
-                let oldest =
-                    self.replica.local_view(|table| table.view().token_of_etcd_lock(&resource)).value;
-                let problem = oldest
-                    .map_or_else(|| refusal::not_held(token), |oldest| refusal::other_key(token, oldest));
-                Err(self.refused_at(not_released(problem), &answered))
-            }
-            _ => Err(self.astray(&answered)),
-        }
     }
 
     /// Changes the policy, provided that the limits which the change expects to replace are still in force.

@@ -226,7 +226,7 @@ async fn a_forced_release_ends_only_the_lease_with_the_given_token() {
     let node = Node::start().await;
     let grant = node.acquire("r", "a").await;
     let token = grant.body["fencingToken"].as_u64().unwrap();
-    let force = |token: u64| json!({"fencingToken": token, "reason": "host is gone"});
+    let force = |token: u64| json!({"fencingToken": token, "reason": "host is gone", "now": true});
     let other = node.post("/locks/r/force-release", force(token + 1)).await;
     assert!(other.is(409, "not_holder") && other.body["reason"] == "other_lease", "{}", other.text);
     assert_eq!(other.body["fencingToken"], token);
@@ -242,7 +242,7 @@ async fn a_forced_release_ends_only_the_lease_with_the_given_token() {
 async fn a_lock_delay_follows_a_forced_release_and_a_try_hears_of_it() {
     let node = Node::start().await;
     let grant = node.post("/locks/r/acquire", json!({"clientId": "a", "lockDelayMs": 30_000})).await;
-    let force = json!({"fencingToken": grant.body["fencingToken"], "reason": "test"});
+    let force = json!({"fencingToken": grant.body["fencingToken"], "reason": "test", "now": true});
     node.post("/locks/r/force-release", force).await;
     let closed = node.acquire("r", "b").await;
     assert!(closed.is(409, "lock_delay"), "{}", closed.text);

@@ -300,7 +300,8 @@ async fn a_future_revision_or_another_cluster_id_is_refused_as_other_history() {
     assert!(node.get(&format!("/events?after=1&cluster={other}")).await.is(410, "other_history"));
     for (cluster, status) in [(&other, "410"), (&cluster, "200")] {
         let mut named = node.connect().await;
-        let body = json!({ "fencingToken": grant.body["fencingToken"], "reason": "stuck" }).to_string();
+        let body =
+            json!({ "fencingToken": grant.body["fencingToken"], "reason": "stuck", "now": true }).to_string();
         let head = format!(
             "POST /locks/r/force-release HTTP/1.1\r\nhost: localhost\r\nkunci-cluster: {cluster}\r\n\
              content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
@@ -331,7 +332,7 @@ async fn a_held_call_tells_the_holder_that_his_lease_has_ended() {
     };
     let forced = async {
         sleep(Duration::from_millis(200)).await;
-        let force = json!({ "fencingToken": grant.body["fencingToken"], "reason": "stuck" });
+        let force = json!({ "fencingToken": grant.body["fencingToken"], "reason": "stuck", "now": true });
         assert_eq!(node.post("/locks/r/force-release", force).await.status, 200);
         Instant::now()
     };

@@ -3,6 +3,7 @@
 mod allocations;
 mod cells;
 mod clients;
+mod forced;
 mod foreign;
 mod http_calls;
 mod http_cluster;

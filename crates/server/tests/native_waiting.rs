@@ -265,7 +265,7 @@ async fn a_forced_release_is_told_to_the_connection_that_has_the_lease() {
             .force_release(
                 resource,
                 forced,
-                kunci_server::service::ForcedData::Kept,
+                (kunci_api::wire::ForceMode::Now, kunci_server::service::ForcedData::Kept),
                 &kunci_server::service::CallSource::default(),
             )
             .await

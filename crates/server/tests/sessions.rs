@@ -139,7 +139,10 @@ async fn over_http_a_session_outlasts_a_restart_and_an_operator_ends_it() {
     );
     assert!(node.get("/sessions/nonsense").await.is(400, "invalid"));
 
-    assert_eq!(node.post(&format!("/sessions/{id}/force-end"), json!({"reason": "why"})).await.status, 200);
+    assert_eq!(
+        node.post(&format!("/sessions/{id}/force-end"), json!({"reason": "why", "now": true})).await.status,
+        200
+    );
 
     let refused = call("keep").await;
     assert!(refused.is(409, "lease_ended") && refused.body["reason"] == "session_forced");

@@ -131,7 +131,7 @@ impl Sidecar<'_> {
             None if request == Some(StepDownRequest::Terminate) && self.on_loss.is_some() => {
                 Ok(WorkEnded::by_statement())
             }
-            None => self.outlast_promises(&lock, &mut alarm, request.is_none().then_some(asked)).await,
+            None => self.outlast_promises(&mut alarm, request.is_none().then_some(asked)).await,
         };
         let time =
             if work.is_ok() && self.on_loss.is_some() { self.settings.grace() } else { Duration::ZERO };
@@ -195,12 +195,11 @@ impl Sidecar<'_> {
     /// until a signal asks the sidecar to stop. `asked` is `None` if one has done so already.
     async fn outlast_promises(
         &self,
-        lock: &LockInUse,
         alarm: &mut Alarm,
         asked: Option<impl Future>,
     ) -> Result<WorkEnded, WorkMayRun> {
-        // After a force-release there is no lock to keep.
-        let until = self.standing.promised_until().min(lock.deadline());
+        // A forced lock stays closed until it is released, so a promise still holds.
+        let until = self.standing.promised_until();
         let left = until.since(boot_now());
         if left.is_zero() {
             return Ok(WorkEnded::by_time(until, alarm).await);

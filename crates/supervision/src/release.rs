@@ -5,7 +5,7 @@ use crate::signals::AllSignals;
 use crate::tree::{CommandEnd, ProcessesEnded, Tree};
 use kunci_client::unstable::wire::Calls;
 use kunci_client::unstable::{release_as_done, renewal_failure};
-use kunci_client::{Client, Error, ErrorKind, HeldLock, InDoubt, Loss};
+use kunci_client::{Client, Error, ErrorKind, HeldLock};
 use kunci_process::{Alarm, Moment, boot_now};
 use kunci_types::{ResourceName, SessionSecret};
 use std::mem::ManuallyDrop;
@@ -158,9 +158,6 @@ impl LockInUse {
 }
 
 async fn release(held: HeldLock, kind: ReleaseKind, client: &Client) -> Result<(), Error> {
-    if matches!(held.check(), Err(InDoubt::Lost(Loss::Ended(_)))) {
-        return Ok(());
-    }
     let released = held.release().await;
     if matches!(kind, ReleaseKind::AfterLoss) {
         // The client releases a lost lock in the background.

@@ -6,8 +6,8 @@ use crate::random;
 use kunci_api::wire::{AccessToken, Code, Problem};
 use kunci_core::LockTable;
 use kunci_core::command::{
-    AccessChange, Acquire, ChangeAccess, Command, ForceRelease, LeaseLasts, OpenResources, RequestIdFrom,
-    SetPolicy,
+    AccessChange, Acquire, ChangeAccess, Command, ForceRelease, Handover, LeaseLasts, OpenResources,
+    RequestIdFrom, SetPolicy,
 };
 use kunci_core::reply::{
     AcquireRefusal, AcquireReply, ChangeAccessReply, ForceReleaseReply, Obstacle, Reply, SetPolicyReply,
@@ -169,7 +169,12 @@ impl TestNode {
         how: LeaseEnd,
     ) -> Controlled<Option<FencingToken>> {
         let Some(token) = token else { return Ok(None) };
-        let force = ForceRelease { resource, token, reason: Reason::from_log("ended by a test") };
+        let force = ForceRelease {
+            resource,
+            token,
+            reason: Reason::from_log("ended by a test"),
+            handover: Handover::Now,
+        };
         let reply = self.controlled.end_lease(force, how).await.map_err(undecided)?.value;
         Ok(matches!(reply, Reply::ForceRelease(ForceReleaseReply::Forced { .. })).then_some(token))
     }

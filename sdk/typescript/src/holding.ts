@@ -120,8 +120,11 @@ export class Holding {
       this.#end("released");
       return this.#release;
     }
-    // After the client's own deadline the server may still count the lease. A release spares others the wait.
-    if (!isEnding(loss)) void this.#context.engine.release(this.names, closeMs);
+    // After the client's own deadline the server may still count the lease, and after a forced end it waits for the
+    // holder. A release spares others the wait. A keep reveals a forced lease only as unknown.
+    if (!isEnding(loss) || loss === "forced" || loss === "unknown") {
+      void this.#context.engine.release(this.names, closeMs);
+    }
     const certainty = isEnding(loss) ? "not_applied" : "unknown";
     this.#release = Promise.reject(new LockLostError(this.names.resource, loss, certainty));
     return this.#release;

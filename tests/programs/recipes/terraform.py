@@ -72,7 +72,7 @@ class Terraform(Case):
     def free_lock(self):
         """So that one failure doesn't cause the next."""
         if token := self.cluster.status("tf/prod").get("fencingToken"):
-            self.cluster.admin(f"kunci force-release tf/prod --token {token} --reason over || true")
+            self.cluster.admin(f"kunci force-release tf/prod --token {token} --now --reason over || true")
 
     def run_lines(self, lines, caller="terraform", **variables):
         """Starts lines in a new working directory, after the page's settings and `terraform init`."""

@@ -186,7 +186,7 @@ fn who_held_a_resource_at_a_time_is_answered_from_the_files() {
     let (status, _) = release(http, "orders%2F42", &first).unwrap();
     assert_eq!(status, 200);
     let (_, second) = acquire(http, "orders%2F42", "worker-9", "c").unwrap();
-    let force = json!({ "fencingToken": second["fencingToken"], "reason": "stuck \"job\"" });
+    let force = json!({ "fencingToken": second["fencingToken"], "reason": "stuck \"job\"", "now": true });
     let (status, _) = call(http, "POST", "/locks/orders%2F42/force-release", Some(&force)).unwrap();
     assert_eq!(status, 200);
     let forced = recorded(&data, "forced", &second["fencingToken"]);

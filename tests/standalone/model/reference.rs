@@ -315,7 +315,7 @@ fn populated() -> LockTable {
     let newest = Shown::default();
     let steps = [
         acquire(&permit),
-        Step::Force(newest),
+        Step::Force(newest, false),
         acquire(&permit),
         Step::Release(newest, Some(9_000)),
         acquire(&permit),

@@ -6,8 +6,8 @@
 
 use kunci_core::LockTable;
 use kunci_core::command::{
-    Acquire, Cancel, Command, Entry, ForceRelease, LeaseLasts, Proof, Release, Renew, Renewal, RequestIdFrom,
-    SetPolicy,
+    Acquire, Cancel, Command, Entry, ForceRelease, Handover, LeaseLasts, Proof, Release, Renew, Renewal,
+    RequestIdFrom, SetPolicy,
 };
 use kunci_core::reply::{AcquireReply, Reply};
 use kunci_types::{
@@ -179,5 +179,5 @@ pub(crate) fn cancel(number: u64) -> Command {
 /// Ends a lease by its token.
 pub(crate) fn force_release(number: u64, token: FencingToken) -> Command {
     let reason = Reason::from_log("bench");
-    Command::ForceRelease(ForceRelease { resource: name(number), token, reason })
+    Command::ForceRelease(ForceRelease { resource: name(number), token, reason, handover: Handover::Now })
 }

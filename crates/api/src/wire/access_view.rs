@@ -1,6 +1,7 @@
 //! The JSON responses about access control. None of them holds a secret.
 
 use crate::wire::access::{LimitsBody, ModeBody, RuleBody};
+use crate::wire::force::ForcedLeaseBody;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -76,6 +77,9 @@ pub struct AccessChangeBody {
     pub access_revision: u64,
     /// Warnings about likely mistakes: a prefix without a `/` at its end also covers longer names.
     pub warnings: Vec<String>,
+    /// In a 202: the first 100 of the leases of a removed caller that the call still waits for.
+    #[serde(default, rename = "waitsFor", skip_serializing_if = "Vec::is_empty")]
+    pub waits_for: Vec<ForcedLeaseBody>,
     /// The revision of the cluster.
     pub revision: u64,
 }

@@ -2,6 +2,7 @@
 //!
 //! Fields that the native protocol doesn't carry are empty in a response that came over it.
 
+use crate::wire::force::ForcedLeaseBody;
 use crate::wire::problem::Problem;
 use crate::wire::session_body::SessionGrant;
 use serde::{Deserialize, Serialize};
@@ -199,12 +200,15 @@ pub enum CancelAnswer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ForceReleaseBody {
-    /// `true`.
+    /// Whether the lock has passed on, as it has in a 200.
     pub released: bool,
     /// Who held it.
     pub holder: String,
     /// The token of the ended lease.
     pub fencing_token: u64,
+    /// In a 202: the holder that the call still waits for.
+    #[serde(default, rename = "waitsFor", skip_serializing_if = "Vec::is_empty")]
+    pub waits_for: Vec<ForcedLeaseBody>,
     /// The cluster's revision after the request took effect.
     pub revision: u64,
 }

@@ -1,6 +1,7 @@
 //! The JSON requests about an existing lease or request, and their conversion to kunci's types.
 
 use crate::wire::body::objects;
+use crate::wire::force::ForceMode;
 use crate::wire::invalid::Invalid;
 use crate::wire::lease_id::{lease_id_text, parse_lease_id};
 use crate::wire::number::{if_there, whole, whole_if_there};
@@ -236,6 +237,13 @@ pub struct ForceReleaseRequest {
     /// `true` also allows deleting a key that is data and no lock, such as a counter.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     delete_data: bool,
+    /// `true` passes the lock on at once. It is for a holder that is known to be dead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    now: bool,
+    /// How long the call waits for the lock to pass on, in ms, before it is answered with 202. Without it there is no limit.
+    #[serde(default, deserialize_with = "whole_if_there", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    wait_timeout_ms: Option<u64>,
 }
 
 /// A forced release in kunci's types.
@@ -259,6 +267,17 @@ impl ForceReleaseRequest {
         })
     }
 
+    /// When the lock passes on, and how long the call waits.
+    pub fn mode(&self) -> ForceMode {
+        ForceMode::of(self.now, self.wait_timeout_ms)
+    }
+
+    /// The same request in another mode.
+    #[must_use]
+    pub fn with_mode(self, mode: ForceMode) -> Self {
+        Self { now: mode == ForceMode::Now, wait_timeout_ms: mode.wait_timeout_ms(), ..self }
+    }
+
     /// The same request, which may also delete a key that is data.
     #[must_use]
     pub fn deleting_data(self) -> Self {
@@ -274,7 +293,13 @@ impl ForceReleaseRequest {
 /// Builds the JSON form.
 impl From<&Forced> for ForceReleaseRequest {
     fn from(forced: &Forced) -> Self {
-        Self { fencing_token: forced.token.get(), reason: forced.reason.to_string(), delete_data: false }
+        Self {
+            fencing_token: forced.token.get(),
+            reason: forced.reason.to_string(),
+            delete_data: false,
+            now: false,
+            wait_timeout_ms: None,
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The JSON requests and responses about sessions.
 
+use crate::wire::force::{ForceMode, ForcedLeaseBody};
 use crate::wire::invalid::Invalid;
 use crate::wire::number::{if_there, whole_if_there};
 use crate::wire::request::{at, owner, token};
@@ -134,17 +135,35 @@ impl EndGuardedRequest {
 
 /// End another client's session, as an operator.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ForceEndRequest {
     /// Why; kept in the audit log.
     #[schema(example = "host is powered off")]
     reason: String,
+    /// `true` passes its locks on at once. It is for a holder that is known to be dead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    now: bool,
+    /// How long the call waits for its locks to pass on, in ms, before it is answered with 202. Without it there is no limit.
+    #[serde(default, deserialize_with = "whole_if_there", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    wait_timeout_ms: Option<u64>,
 }
 
 impl ForceEndRequest {
     /// Builds the JSON form.
     pub fn new(reason: &Reason) -> Self {
-        Self { reason: reason.to_string() }
+        Self { reason: reason.to_string(), now: false, wait_timeout_ms: None }
+    }
+
+    /// When the locks pass on, and how long the call waits.
+    pub fn mode(&self) -> ForceMode {
+        ForceMode::of(self.now, self.wait_timeout_ms)
+    }
+
+    /// The same request in another mode.
+    #[must_use]
+    pub fn with_mode(self, mode: ForceMode) -> Self {
+        Self { now: mode == ForceMode::Now, wait_timeout_ms: mode.wait_timeout_ms(), ..self }
     }
 
     /// The reason.
@@ -200,6 +219,9 @@ pub struct SessionEndedBody {
     /// `true` if an earlier call has ended it.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub already: bool,
+    /// In a 202: the first 100 of the holders that the call still waits for.
+    #[serde(default, rename = "waitsFor", skip_serializing_if = "Vec::is_empty")]
+    pub waits_for: Vec<ForcedLeaseBody>,
     /// The cluster's revision.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required, nullable = false)]

@@ -5,12 +5,13 @@ mod token;
 
 use crate::cluster::federation::check_confirmed;
 use crate::exit::{Exit, Failure};
+use crate::forcing;
 use crate::output::{Output, or_dash, table};
 use crate::text::duration::human;
 pub(crate) use args::{AccessArgs, rule};
 use args::{AccessCommand, CallerCommand, RoleCommand, TokenCommand};
 use kunci_api::wire::{AccessBody, AccessChangeBody, CallerRequest, LimitsBody, ModeRequest, RoleRequest};
-use kunci_client::unstable::ChangeInCells;
+use kunci_client::unstable::{ChangeInCells, FORCE_ROUND};
 pub(crate) use token::{draw, write_token};
 
 /// Runs the command.
@@ -35,7 +36,13 @@ pub(crate) async fn run(args: &AccessArgs, output: &Output) -> Result<Exit, Fail
             changed(&done, &format!("{} is a caller", put.caller), output)?;
         }
         AccessCommand::Caller { command: CallerCommand::Remove(remove) } => {
-            let done = remove.ask.reads()?.remove_caller(&remove.caller, remove.leases()).await?;
+            let calls = remove.ask.reads()?;
+            let mut done =
+                calls.remove_caller(&remove.caller, remove.leases()).await.map_err(forcing::failure)?;
+            forcing::announce(&done.body.waits_for, output);
+            while !done.body.waits_for.is_empty() {
+                done = calls.remove_caller(&remove.caller, Some(FORCE_ROUND)).await?;
+            }
             changed(&done, &format!("{} is no caller", remove.caller), output)?;
         }
         AccessCommand::Role { command: RoleCommand::Put { role, rules, ask } } => {

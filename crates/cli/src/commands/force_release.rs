@@ -3,11 +3,12 @@
 use crate::cluster::trouble::explain_delay;
 use crate::exit::{Exit, Failure};
 use crate::flags::{AskArgs, RetryArgs};
+use crate::forcing::{self, NowArgs, announce};
 use crate::output::{Output, quoted};
 use crate::text::{kinds, names};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use kunci_api::wire::{Code, Forced, Invalid};
+use kunci_api::wire::{Code, ForceMode, ForceReleaseBody, ForceReleaseRequest, Forced, Invalid};
 use kunci_client::Error;
 use kunci_client::unstable::PageRequest;
 use kunci_client::unstable::wire::{Calls, problem};
@@ -36,25 +37,30 @@ pub(crate) struct ForceReleaseArgs {
     #[arg(long)]
     pub(crate) delete_data: bool,
     #[command(flatten)]
+    pub(crate) now: NowArgs,
+    #[command(flatten)]
     pub(crate) retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
 
-/// Ends the lease with this token.
+/// Ends the lease with this token, and waits until its lock has passed on.
 pub(crate) async fn run(args: &ForceReleaseArgs, output: &Output) -> Result<Exit, Failure> {
     let resource = names::resource(&args.resource)?;
     let token = FencingToken::presented(args.token)
         .map_err(|cause| names::invalid(Invalid::Token { field: "fencingToken".to_owned(), cause }))?;
     let forced = Forced { token, reason: names::read("reason", Reason::parse(&args.reason))? };
     let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
-    let was_waiting = is_waiting_key(&calls, &resource).await;
-    let answer = if args.delete_data {
-        explain_delay(&calls, retry_timeout, output, calls.force_delete(&resource, &forced)).await
-    } else {
-        explain_delay(&calls, retry_timeout, output, calls.force_release(&resource, &forced)).await
+    let was_waiting = args.now.mode() == ForceMode::Now && is_waiting_key(&calls, &resource).await;
+    let request = ForceReleaseRequest::from(&forced).with_mode(args.now.mode());
+    let request = if args.delete_data { request.deleting_data() } else { request };
+    let forcing = async {
+        let body = calls.force_release(&resource, &request).await?;
+        announce(&body.waits_for, output);
+        calls.until_passed_on(&body.waits_for, &forced.reason).await?;
+        Ok(ForceReleaseBody { released: true, waits_for: Vec::new(), ..body })
     };
-    let body = answer.map_err(refused)?;
+    let body = explain_delay(&calls, retry_timeout, output, forcing).await.map_err(refused)?;
     output.answer(&body, |_| {
         if args.delete_data {
             format!("{resource}: the data or lease with token {token} is deleted")
@@ -78,20 +84,12 @@ async fn is_waiting_key(calls: &Calls, name: &ResourceName) -> bool {
     page.locks.iter().any(|row| row.resource == name.as_str() && kinds::waiting_key(row).is_some())
 }
 
-/// Whether the node has refused to delete data unasked.
-fn is_about_data(error: &Error) -> bool {
-    problem(error).is_some_and(|problem| problem.field.as_deref() == Some("deleteData"))
-}
-
 /// Converts an error to a failure with advice for an operator. The usual advice for a wrong token is meant for a holder.
 fn refused(error: Error) -> Failure {
-    if is_about_data(&error) {
-        return Failure { exit: Exit::Refused, ..Failure::from(error) };
-    }
     let wrong_token = problem(&error).filter(|problem| problem.code == Code::NotHolder);
     let text =
         wrong_token.map(|problem| format!("{}; `kunci status` shows each holder's token", problem.detail));
-    let failure = Failure::from(error);
+    let failure = forcing::failure(error);
     match text {
         Some(text) if failure.exit == Exit::Refused => Failure { text, ..failure },
         _ => failure,

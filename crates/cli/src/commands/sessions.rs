@@ -4,12 +4,15 @@ use crate::cluster::federation::OneCellArgs;
 use crate::cluster::trouble::explain_delay;
 use crate::exit::{CODES, Exit, Failure};
 use crate::flags::{AskArgs, RetryArgs};
+use crate::forcing::{self, NowArgs, announce};
 use crate::output::{Form, Output, card, or_dash, quoted, table, table_with_extras};
 use crate::text::duration::human;
 use crate::text::names;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
-use kunci_api::wire::{Code, Invalid, ListedSessionBody, SessionLeaseBody, SessionStatusBody};
+use kunci_api::wire::{
+    Code, Invalid, ListedSessionBody, SessionEndedBody, SessionLeaseBody, SessionStatusBody,
+};
 use kunci_client::Error;
 use kunci_client::unstable::wire::problem;
 use kunci_types::{Reason, SessionId};
@@ -48,8 +51,8 @@ enum SessionsCommand {
     Show(ShowArgs),
     /// End another client's session and all its leases.
     ///
-    /// This doesn't stop the holder's process. The next waiters can get the locks while that process is still working,
-    /// so protect the data with a fence (docs/fencing.md). You need the right `force` for all resources.
+    /// The holder is told, and each lock passes on when the holder lets go of it or the session's time runs out. The
+    /// command returns then. You need the right `force` for all resources.
     #[command(after_help = CODES)]
     End(EndArgs),
 }
@@ -71,6 +74,8 @@ struct EndArgs {
     /// The reason, for the audit log.
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     reason: String,
+    #[command(flatten)]
+    now: NowArgs,
     #[command(flatten)]
     retry: RetryArgs,
     #[command(flatten)]
@@ -153,7 +158,14 @@ async fn show(args: &ShowArgs, output: &Output) -> Result<(), Failure> {
 async fn end(args: &EndArgs, output: &Output) -> Result<(), Failure> {
     let reason = names::read("reason", Reason::parse(&args.reason))?;
     let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
-    let ending = calls.force_end_session(args.id, &reason);
+    let ending = async {
+        let body = calls.force_end_session(args.id, &reason, args.now.mode()).await?;
+        if !body.waits_for.is_empty() {
+            announce(&body.waits_for, output);
+            calls.until_session_passed_on(args.id, &body.waits_for, &reason).await?;
+        }
+        Ok(SessionEndedBody { waits_for: Vec::new(), ..body })
+    };
     let body = explain_delay(&calls, retry_timeout, output, ending).await.map_err(refused)?;
     output.answer(&body, |_| format!("session {} is ended, with all its leases", args.id))
 }
@@ -162,7 +174,7 @@ async fn end(args: &EndArgs, output: &Output) -> Result<(), Failure> {
 fn refused(error: Error) -> Failure {
     let is_gone =
         problem(&error).is_some_and(|problem| matches!(problem.code, Code::NotHolder | Code::LeaseEnded));
-    let failure = Failure::from(error);
+    let failure = forcing::failure(error);
     if !is_gone || failure.exit != Exit::Refused {
         return failure;
     }

@@ -88,7 +88,7 @@ fn a_session_is_listed_shown_ended_counted_and_recorded() {
     assert!(refused(2, &format!("sessions end {id} {at}")).contains("--reason"));
     assert!(refused(2, &format!("sessions end {id} --reason a\u{1b}b {at}")).contains("reason"));
     assert!(refused(2, &format!("sessions show xyz {at}")).contains("hexadecimal"));
-    let end = format!("sessions end {id} --reason stuck {at}");
+    let end = format!("sessions end {id} --now --reason stuck {at}");
     assert_eq!(done(&end), format!("session {id} is ended, with all its leases\n"));
     assert_eq!(holders("b"), json!([]));
     for line in [end, format!("sessions show {id} {at}")] {

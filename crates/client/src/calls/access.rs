@@ -3,20 +3,11 @@
 use crate::calls::cells::ChangeInCells;
 use crate::calls::{CHANGED_WITHIN, Calls};
 use crate::error::Error;
-use crate::protocol::http_call::{HttpCall, encode, with_query};
+use crate::protocol::http_call::{HttpCall, encode};
 use kunci_api::wire::{
     AccessBody, AccessChangeBody, AccessCheckBody, AccessTokenRequest, ApplyRequest, CallerRequest,
     ModeRequest, RoleRequest, WhoAmIBody,
 };
-
-/// What becomes of the leases of a caller that is removed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LeasesOfCaller {
-    /// They last until they are released or expire.
-    GoOn,
-    /// They end by force.
-    End,
-}
 
 /// A question for [`Calls::check_access`]: does this caller have this right? Without a resource and a prefix, it
 /// asks about all resources.
@@ -77,20 +68,6 @@ impl Calls {
         caller: &CallerRequest,
     ) -> Result<ChangeInCells<AccessChangeBody>, Error> {
         self.call(HttpCall::put(format!("/access/callers/{}", encode(name)), caller)).await
-    }
-
-    /// Removes a caller and its access tokens.
-    ///
-    /// # Errors
-    /// As [`Calls::put_caller`].
-    pub async fn remove_caller(
-        &self,
-        name: &str,
-        leases: LeasesOfCaller,
-    ) -> Result<ChangeInCells<AccessChangeBody>, Error> {
-        let end = (leases == LeasesOfCaller::End).then(|| "true".to_owned());
-        let path = format!("/access/callers/{}", encode(name));
-        self.call(HttpCall::delete(with_query(&path, &[("endLeases", end)])).within(CHANGED_WITHIN)).await
     }
 
     /// Creates a role, or replaces its rules.

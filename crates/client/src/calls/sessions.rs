@@ -6,10 +6,9 @@ use crate::protocol::http_call::HttpCall;
 use crate::protocol::request::Request;
 use crate::protocol::response::Decision;
 use kunci_api::wire::{
-    Code, EndGuardedRequest, ForceEndRequest, GuardEndedBody, SessionBody, SessionEndedBody, SessionRequest,
-    SessionStatusBody, SessionsBody,
+    Code, EndGuardedRequest, GuardEndedBody, SessionBody, SessionRequest, SessionStatusBody, SessionsBody,
 };
-use kunci_types::{Reason, ResourceName, SessionId, SessionSecret};
+use kunci_types::{ResourceName, SessionId, SessionSecret};
 
 impl Calls {
     /// Ends the sessions that were begun with this guard, in all cells. Call it only when all their processes have exited.
@@ -64,15 +63,6 @@ impl Calls {
         limit: Option<u64>,
     ) -> Result<SessionStatusBody, Error> {
         self.get(&format!("/sessions/{id}"), &[("after", text(after)), ("limit", text(limit))]).await
-    }
-
-    /// Ends another client's session, and all its leases.
-    ///
-    /// # Errors
-    /// [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if there is no such session or it is ending, and the [common
-    /// errors](crate::Error#common-errors).
-    pub async fn force_end_session(&self, id: SessionId, reason: &Reason) -> Result<SessionEndedBody, Error> {
-        self.call(HttpCall::post(format!("/sessions/{id}/force-end"), &ForceEndRequest::new(reason))).await
     }
 }
 

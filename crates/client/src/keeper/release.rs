@@ -40,6 +40,10 @@ pub(crate) async fn release_for_holder(
     kind: ReleaseKind,
 ) -> Result<(), Error> {
     let warn = |error: &Error| {
+        if matches!(error.kind(), ErrorKind::Lost(Loss::Ended(how)) if how.may_await_release()) {
+            // The holder has let go of a forced lock.
+            return;
+        }
         let then = if lease.session.is_some() { "the client goes on trying" } else { "its lease runs out" };
         tracing::warn!(resource = %lease.resource, %error, "a lock wasn't released; {then}");
     };

@@ -45,6 +45,11 @@ pub enum Ending {
 }
 
 impl Ending {
+    /// Whether the lock may stay closed until its holder releases it. A session's keep reveals a forced lease only as unknown.
+    pub(crate) fn may_await_release(self) -> bool {
+        matches!(self, Self::Forced | Self::Unknown)
+    }
+
     /// Reads the reason that comes with an error response: how a lease ended, or its session.
     pub(crate) fn read(reason: Option<&str>) -> Self {
         let with_session = || match SessionFault::parse(reason?)? {

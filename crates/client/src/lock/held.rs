@@ -460,9 +460,9 @@ impl HeldLock {
     fn send_release(&self, kind: ReleaseKind, reply: Option<oneshot::Sender<Result<(), Error>>>) {
         self.shared.end();
         let order = match self.shared.loss() {
-            Some(Loss::Ended(_)) => KeeperCommand::Forget { key: self.key },
-            // After the client's own deadline, the server may still count the lease as current. Releasing it spares
-            // others the wait.
+            Some(Loss::Ended(how)) if !how.may_await_release() => KeeperCommand::Forget { key: self.key },
+            // After the client's own deadline, the server may still count the lease as current, and after a forced end it waits for
+            // the holder. Releasing it spares others the wait.
             _ => KeeperCommand::Release { key: self.key, lease: self.lease.names(), kind, reply },
         };
         // If the keeper task is gone, the lease expires.

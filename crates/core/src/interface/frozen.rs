@@ -8,7 +8,7 @@ use crate::records::session::{SessionClaim, SessionCommand};
 use crate::state::table::LockTable;
 use crate::state::view::View;
 use alloc::vec::Vec;
-use kunci_types::{CallerName, ClusterTime, FencingToken, Origin, ResourceName};
+use kunci_types::{CallerName, ClusterTime, FencingToken, Origin, ResourceName, SessionId};
 
 /// A request that looks at this many names is large.
 pub const LARGE_REQUEST_NAMES: usize = 1_024;
@@ -116,11 +116,23 @@ impl Snapshot {
         leases.map(|lease| lease.terms.locks.first().clone()).take(limit).collect()
     }
 
-    /// The leases and keys of `caller`, each by its first resource and its token; at most `limit`. Looks at all there are.
+    /// The leases of a session, current or forced, each by its first resource and its token. Looks at all there are.
+    pub fn leases_in(&self, id: SessionId) -> Vec<(ResourceName, FencingToken)> {
+        let own = self.records.all_holdings().filter(|holding| holding.terms.session == Some(id));
+        own.filter(|holding| holding.lease().is_some() || self.head.awaits_holder(holding))
+            .map(|holding| (holding.terms.locks.first().clone(), holding.token))
+            .collect()
+    }
+
+    /// The leases and keys of `caller`, each by its first resource and its token; at most `limit`. Looks at all there are. Forced
+    /// ones are among them while their holders may work.
     ///
     /// The copies of what another cell owns are left out. What this cell owns but doesn't serve now comes last.
     pub fn held_by(&self, caller: &CallerName, limit: usize) -> Vec<(ResourceName, FencingToken)> {
-        let leases = self.records.all_holdings().filter(|holding| holding.lease().is_some());
+        let leases = self
+            .records
+            .all_holdings()
+            .filter(|holding| holding.lease().is_some() || self.head.awaits_holder(holding));
         let own = leases.filter(|holding| holding.terms.request.proven_caller() == Some(caller.as_str()));
         let keys = self.records.all_keys().filter(|key| key.origin.caller.as_ref() == Some(caller));
         let own = own.map(|holding| (holding.terms.locks.first(), holding.token));

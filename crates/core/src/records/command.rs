@@ -4,6 +4,7 @@ use crate::records::access_change::AccessChange;
 use crate::records::cell::CellCommand;
 use crate::records::feature_level::FeatureLevel;
 use crate::records::fingerprint::RetryFingerprint;
+use crate::records::handover::Handover;
 use crate::records::import::ImportCommand;
 use crate::records::job::JobStart;
 use crate::records::key::KeyRequest;
@@ -99,6 +100,10 @@ impl Command {
         match self {
             Self::Acquire(Acquire { lasts: LeaseLasts::UntilReleased, .. }) => FeatureLevel::LASTING_LEASES,
             Self::Acquire(Acquire { job: Some(_), .. }) | Self::RemoveJob(_) => FeatureLevel::JOBS,
+            Self::ForceRelease(ForceRelease { handover: Handover::AfterHolder, .. })
+            | Self::Session(SessionCommand::Force { handover: Handover::AfterHolder, .. }) => {
+                FeatureLevel::HANDOVER
+            }
             Self::Session(_)
             | Self::Acquire(Acquire { session: Some(_), .. })
             | Self::Release(Release { session: Some(_), .. }) => FeatureLevel::SESSIONS,
@@ -359,6 +364,7 @@ pub struct ForceRelease {
     pub token: FencingToken,
     /// Why; kept with the event.
     pub reason: Reason,
+    pub handover: Handover,
 }
 
 /// A request about keys or sessions.

@@ -23,7 +23,7 @@ impl Countdown {
         Self { until: now.plus_ms(ttl.as_ms()), ttl, grace: Grace::Unused }
     }
 
-    /// This countdown of an etcd session, after which no keep-alive starts another. No policy allows a TTL of 0, so that is the mark.
+    /// This countdown, after which no put or keep-alive starts another. No policy allows a TTL of 0, so that is the mark.
     pub(crate) fn as_last(self) -> Self {
         Self { ttl: Ttl::from_ms(0), ..self }
     }

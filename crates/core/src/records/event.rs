@@ -138,12 +138,14 @@ pub enum ResourceChange {
         /// Whether the policy's hold limit let no renewal extend it.
         is_at_hold_limit: bool,
     },
-    /// An operator ended the lease.
+    /// An operator ended the lease, or the wait for its holder.
     Forced {
         /// The lease's token.
         token: FencingToken,
         /// Why.
         reason: Reason,
+        /// If the resource stays closed for its holder: for how long at most, in ms. A key then stays until its own end.
+        closed_ms: Option<u64>,
     },
     /// The grant was never delivered, so the leader ended the lease.
     Abandoned {
@@ -227,15 +229,20 @@ pub struct KeyStates(pub(crate) KeyChange, pub(crate) ChangeAcls);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum KeyChange {
-    Put { before: Option<Arc<KeyRecord>>, after: Arc<KeyRecord> },
+    Put {
+        before: Option<Arc<KeyRecord>>,
+        after: Arc<KeyRecord>,
+    },
     Ended(Arc<KeyRecord>),
+    /// It was forced, and stays as it is until its end.
+    Stopped(Arc<KeyRecord>),
 }
 
 impl KeyChange {
     /// The last state of the key.
     pub(crate) fn key(&self) -> &KeyRecord {
         match self {
-            Self::Put { after: key, .. } | Self::Ended(key) => key,
+            Self::Put { after: key, .. } | Self::Ended(key) | Self::Stopped(key) => key,
         }
     }
 
@@ -244,6 +251,7 @@ impl KeyChange {
         match self {
             Self::Put { before, after } => [before.as_deref(), Some(after)],
             Self::Ended(key) => [Some(key), None],
+            Self::Stopped(_) => [None, None],
         }
     }
 }
@@ -310,7 +318,8 @@ impl Event {
             Requester::Request { .. } if matches!(keys, KeySelection::One(name) if name == resource) => {
                 let lease = change.token().map(|token| KeyView::of_lease(resource, owner, token));
                 let has_ended = matches!(span, Some(Span { of: SpanOf::Lease(_), .. }));
-                if has_ended { [lease, None] } else { [None, lease] }
+                let has_begun = matches!(change, ResourceChange::Granted { .. });
+                if has_ended { [lease, None] } else { [None, lease.filter(|_| has_begun)] }
             }
             Requester::Request { .. } => [None, None],
         };
@@ -327,10 +336,12 @@ impl Event {
         else {
             return None;
         };
-        states.key().is_znode().then_some(match states {
-            KeyChange::Put { .. } => (resource, ZnodeChange::Created, acls),
-            KeyChange::Ended(_) => (resource, ZnodeChange::Deleted, acls),
-        })
+        let change = match states {
+            KeyChange::Put { .. } => ZnodeChange::Created,
+            KeyChange::Ended(_) => ZnodeChange::Deleted,
+            KeyChange::Stopped(_) => return None,
+        };
+        states.key().is_znode().then_some((resource, change, acls))
     }
 
     /// The shard whose later or earlier events are in another cell, if this is a seal or a takeover.

@@ -30,7 +30,8 @@ pub(crate) struct Holding {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HoldingKind {
     Lease(Lease),
-    /// The lease expired or was forced, and its holder may still be at work.
+    /// The lease expired or was forced, and its holder may still be at work. After a forced release it can also cover the rest of
+    /// the lease's time: see `rules/forced`.
     LockDelay,
     /// The holder released the lease and asked that its resources stay closed, or a restore has ended it.
     StaysClosed,

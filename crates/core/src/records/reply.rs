@@ -235,7 +235,7 @@ pub enum AbandonReply {
 /// The answer to a forced release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ForceReleaseReply {
-    /// The lease is over.
+    /// The lease is over, or the key can't be extended any more. Its resource may still be closed for its holder.
     Forced {
         /// Who held it.
         owner: Owner,

@@ -3,6 +3,7 @@
 //! A native session has the same record, countdown and failover grace as a session of the etcd protocol, which can't see it. A
 //! lease in a session stores only its hold limit as its end, so a keep changes one record.
 
+use crate::records::handover::Handover;
 use crate::records::obstacle::OverLimit;
 use crate::records::repeated::Repeated;
 use kunci_types::{CallerName, Origin, OutOfPolicy, Owner, Reason, SecretHash, SessionFault, SessionId, Ttl};
@@ -31,6 +32,7 @@ pub enum SessionCommand {
         id: SessionId,
         /// Why; kept with the events of its leases.
         reason: Reason,
+        handover: Handover,
     },
 }
 

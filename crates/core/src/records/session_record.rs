@@ -73,8 +73,8 @@ pub enum SessionEnding {
     Released,
     /// By its TTL.
     Expired,
-    /// By an operator.
-    Forced(Reason),
+    /// By an operator. With a time, its locks stay closed until then, because its holder may still work.
+    Forced(Reason, Option<ClusterTime>),
     /// By its guardian.
     Exited,
 }
@@ -84,7 +84,7 @@ impl SessionEnding {
         match self {
             Self::Released => SessionEnd::Released,
             Self::Expired => SessionEnd::Expired,
-            Self::Forced(_) => SessionEnd::Forced,
+            Self::Forced(..) => SessionEnd::Forced,
             Self::Exited => SessionEnd::Exited,
         }
     }

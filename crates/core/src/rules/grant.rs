@@ -7,6 +7,7 @@
 //! 3. An acquired lease ends no later than its hold limit.
 //! 4. After a lease expires or is forced, its resources stay closed for its whole lock-delay.
 //! 5. A lease that has ended is no longer current.
+//! 6. The lock-delay of a forced lease begins only when its holder must have stopped, if the operator waits for that.
 
 use crate::broken::broken;
 use crate::records::countdown::Grace;
@@ -38,7 +39,8 @@ pub(crate) enum LeaseBeginning<'a> {
 pub(crate) enum LeaseEnding<'a> {
     Released(Option<CloseFor>),
     Expired,
-    Forced(&'a Reason),
+    /// With a time, its holder may work until then.
+    Forced(&'a Reason, Option<ClusterTime>),
     Abandoned,
     Transferred(&'a Owner),
 }
@@ -48,7 +50,7 @@ impl LeaseEnding<'_> {
         match self {
             Self::Released(_) => LeaseEnd::Released,
             Self::Expired => LeaseEnd::Expired,
-            Self::Forced(_) => LeaseEnd::Forced,
+            Self::Forced(..) => LeaseEnd::Forced,
             Self::Abandoned => LeaseEnd::Abandoned,
             Self::Transferred(_) => LeaseEnd::Transferred,
         }
@@ -183,7 +185,7 @@ impl LockTable {
         let close_for = if let LeaseEnding::Released(close_for) = ending { close_for } else { None };
         let run = self.end_run(holding, how, close_for);
         let delay = delay_after(holding, ending, run.and_then(|run| run.done_until), now);
-        if matches!(ending, LeaseEnding::Expired | LeaseEnding::Forced(_)) {
+        if matches!(ending, LeaseEnding::Expired | LeaseEnding::Forced(..)) {
             let closed_until = delay.as_ref().map_or(now, |delay| delay.until);
             assert!(
                 closed_until >= now.plus_ms(terms.lock_delay.as_ms()),
@@ -199,7 +201,11 @@ impl LockTable {
                 let is_at_hold_limit = (holding.current().hold_until..=now).contains(&holding.until);
                 ResourceChange::Expired { token, is_at_hold_limit }
             }
-            LeaseEnding::Forced(reason) => ResourceChange::Forced { token, reason: reason.clone() },
+            LeaseEnding::Forced(reason, _) => {
+                let awaited = delay.as_ref().filter(|delay| self.awaits_holder(delay));
+                let closed_ms = awaited.map(|delay| delay.until.ms_since(now));
+                ResourceChange::Forced { token, reason: reason.clone(), closed_ms }
+            }
             LeaseEnding::Abandoned => ResourceChange::Abandoned { token },
             LeaseEnding::Transferred(to) => ResourceChange::Transferred { token, to: to.clone() },
         };
@@ -229,8 +235,17 @@ fn delay_after(
     now: ClusterTime,
 ) -> Option<Holding> {
     let (until, kind) = match ending {
-        LeaseEnding::Expired | LeaseEnding::Forced(_) => {
+        LeaseEnding::Expired | LeaseEnding::Forced(_, None) => {
             (now.plus_ms(holding.terms.lock_delay.as_ms()), HoldingKind::LockDelay)
+        }
+        LeaseEnding::Forced(_, Some(until)) => {
+            #[cfg(kunci_inject)]
+            let until = if crate::injected::is(crate::injected::Bug::ForcedPassesEarly) {
+                now.plus_ms(until.ms_since(now) / 4)
+            } else {
+                until
+            };
+            (until.max(now).plus_ms(holding.terms.lock_delay.as_ms()), HoldingKind::LockDelay)
         }
         LeaseEnding::Released(close_for) => {
             let asked = PastTime(holding.current().granted_at).plus_ms(close_for?.as_ms());

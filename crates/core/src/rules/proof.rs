@@ -3,7 +3,7 @@
 use crate::records::command::Proof;
 use crate::records::holding::Holding;
 use crate::records::outcome::{OutcomeRecord, RequestEnd, hash_of_lease};
-use crate::records::reply::NotHolder;
+use crate::records::reply::{LeaseEnd, NotHolder};
 use crate::state::store::OutcomeKey;
 use crate::state::table::LockTable;
 use kunci_types::{FencingToken, ResourceName};
@@ -41,6 +41,8 @@ impl LockTable {
         let own = outcomes.filter(|outcome| caller.is_none_or(|caller| outcome.request.is_of(caller)));
         match own.max_by_key(OutcomeRecord::recency).map(|outcome| outcome.end) {
             Some(RequestEnd::Lease { how, .. }) => NotHolder::Ended(how),
+            // The wait for a forced holder can outlast the retry window.
+            None if self.forced_lease(resource, proof).is_some() => NotHolder::Ended(LeaseEnd::Forced),
             Some(RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::Session(_)) | None => {
                 NotHolder::UnknownLease
             }

@@ -1,12 +1,15 @@
 //! Builds HTTP responses from the outcomes of calls, and marks a grant as delivered when its bytes are taken for sending.
 
+use super::context::HandlerContext;
+use crate::http_format::request::PeerClosed;
 use crate::http_format::response::{HttpRefusal, json};
-use crate::service::{Changed, GrantedLease, Outcome, Service, Stamped};
+use crate::service::{CallSource, Changed, Forcing, GrantedLease, Outcome, Service, Stamped, WaitsFor};
 use axum::body::{Body, Bytes};
 use axum::response::IntoResponse as _;
 use axum::response::Response;
 use http::StatusCode;
 use http_body::{Body as HttpBody, Frame, SizeHint};
+use kunci_api::wire::{Code, Problem};
 use kunci_replica::UndeliveredGrant;
 use serde::Serialize;
 use std::convert::Infallible;
@@ -25,6 +28,30 @@ pub(super) fn answer<T: Serialize>(status: StatusCode, outcome: Outcome<T>) -> A
 /// A call's outcome as a response: 200 when it went well.
 pub(super) fn ok<T: Serialize>(outcome: Outcome<T>) -> Answer {
     answer(StatusCode::OK, outcome)
+}
+
+/// The response to a call that has forced leases: 200 once their locks have passed on, and 202 if its own time is over first.
+pub(super) async fn passed_on<T: Serialize + WaitsFor>(
+    context: &HandlerContext,
+    forcing: Forcing<T>,
+    gone: &PeerClosed,
+    from: &CallSource,
+) -> Answer {
+    let unknown = |why: &str| {
+        let detail = format!(
+            "the lease is forced, but {why} before the lock has passed on: ask again, also at another node"
+        );
+        Err(context.refuse(Problem::new(Code::OutcomeUnknown, detail)))
+    };
+    tokio::select! {
+        biased;
+        waited = context.service.until_passed_on(forcing, from) => {
+            let Stamped { body: (body, has_passed), position } = waited?;
+            answer(if has_passed { StatusCode::OK } else { StatusCode::ACCEPTED }, Ok(Stamped { body, position }))
+        }
+        () = gone.0.cancelled() => unknown("the client has gone away"),
+        () = context.waits_end() => unknown("this node is stopping"),
+    }
 }
 
 /// The response to an acquire, a release, a cancel or a transfer.

@@ -1,6 +1,6 @@
 //! The calls about one lock, and lists of locks.
 
-use super::answer::{Answer, changed, ok};
+use super::answer::{Answer, changed, ok, passed_on};
 use super::context::HandlerContext;
 use super::input::Resource;
 use crate::http_format::query::{page, parameters};
@@ -166,26 +166,29 @@ pub(super) async fn ended(
     }
 }
 
-/// End another client's lease, as an operator.
+/// End another client's lease, as an operator, and wait until the lock has passed on.
 #[cfg_attr(test, utoipa::path(
     post, path = "/locks/{resource}/force-release", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
     request_body = ForceReleaseRequest,
     responses(
-        (status = 200, description = "The lease is over.", body = ForceReleaseBody),
+        (status = 200, description = "The lease is over, and the lock has passed on.", body = ForceReleaseBody),
+        (status = 202, description = "The lease is forced, but its holder may still work after `waitTimeoutMs`: call again.", body = ForceReleaseBody),
         (status = 409, description = "Another lease or none is current: `not_holder`."),
     )
 ))]
 pub(super) async fn force_release(
     context: HandlerContext,
     Resource(resource): Resource,
+    gone: PeerClosed,
     from: CallSource,
     request: Request,
 ) -> Answer {
     let body: ForceReleaseRequest = context.json(request).await?;
     let forced = body.read().map_err(|invalid| context.service.refuse(invalid))?;
     let data = if body.deletes_data() { ForcedData::Deleted } else { ForcedData::Kept };
-    ok(context.service.force_release(resource, forced, data, &from).await)
+    let forcing = context.service.force_release(resource, forced, (body.mode(), data), &from).await?;
+    passed_on(&context, forcing, &gone, &from).await
 }
 
 /// Read the status of a resource. A free resource has a status too.

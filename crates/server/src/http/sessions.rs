@@ -1,9 +1,10 @@
 //! The endpoints for sessions, which keep many leases with one request.
 
-use super::answer::{Answer, ok};
+use super::answer::{Answer, ok, passed_on};
 use super::context::HandlerContext;
 use crate::http_format::query::page;
 use crate::http_format::query::{decode, number, parameters};
+use crate::http_format::request::PeerClosed;
 use crate::service::CallSource;
 use axum::extract::{RawQuery, Request};
 use http::Uri;
@@ -89,21 +90,28 @@ pub(super) async fn end_guarded(context: HandlerContext, from: CallSource, reque
     serve(&context, &from, request, |body: EndGuardedRequest, _| body.read()).await
 }
 
-/// End another client's session and all its leases, as an operator.
+/// End another client's session and all its leases, as an operator, and wait until its locks have passed on.
 #[cfg_attr(test, utoipa::path(
     post, path = "/sessions/{sessionId}/force-end", tag = "sessions",
     params(("sessionId" = String, Path, description = "The session's id.")),
     request_body = ForceEndRequest,
     responses(
-        (status = 200, description = "The session is over.", body = SessionEndedBody),
+        (status = 200, description = "The session is over, and its locks have passed on.", body = SessionEndedBody),
+        (status = 202, description = "The session is over, but its holder may still work after `waitTimeoutMs`: call again.", body = SessionEndedBody),
         (status = 409, description = "There is no such session, or it is ending: `not_holder` or `lease_ended`. Or it has ended, but a lease in another cell may remain: `change_in_progress`."),
     )
 ))]
-pub(super) async fn force_end(context: HandlerContext, from: CallSource, request: Request) -> Answer {
+pub(super) async fn force_end(
+    context: HandlerContext,
+    gone: PeerClosed,
+    from: CallSource,
+    request: Request,
+) -> Answer {
     let id = named(request.uri()).map_err(|invalid| context.service.refuse(invalid))?;
     let body: ForceEndRequest = context.json(request).await?;
     let reason = body.read().map_err(|invalid| context.service.refuse(invalid))?;
-    ok(context.service.force_end(id, reason, &from).await)
+    let forcing = context.service.force_end(id, reason, body.mode(), &from).await?;
+    passed_on(&context, forcing, &gone, &from).await
 }
 
 /// List the sessions, in order of id. Those of etcd clients aren't among them.

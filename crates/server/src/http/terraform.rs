@@ -4,7 +4,7 @@
 //! so `docs/http.md` does.
 
 use super::acquire::serve;
-use super::answer::{Answer, answer, ok};
+use super::answer::{Answer, answer, ok, passed_on};
 use super::context::HandlerContext;
 use super::input::{Resource, undeclared};
 use crate::http_format::query::parameters;
@@ -17,7 +17,7 @@ use http::header::ALLOW;
 use http::{HeaderValue, StatusCode};
 use jiff::SignedDuration;
 use kunci_api::wire::{
-    BEST_EFFORT, BEST_EFFORT_FIX, Code, Forced, Invalid, Problem, ReleaseBody, TerraformLock,
+    BEST_EFFORT, BEST_EFFORT_FIX, Code, ForceMode, Forced, Invalid, Problem, ReleaseBody, TerraformLock,
     TerraformUnlock, parse,
 };
 use kunci_types::{FencingToken, Reason, ResourceName, Ttl};
@@ -57,8 +57,8 @@ pub(super) async fn terraform(
         let unlock = TerraformUnlock::read(&body).map_err(|invalid| context.refuse(invalid))?;
         return match unlock {
             TerraformUnlock::Own(own) => ok(context.service.release_request(resource, own, &from).await),
-            TerraformUnlock::Force(token) => force(&context, resource, Some(token), &from).await,
-            TerraformUnlock::ForceUnnamed => force(&context, resource, None, &from).await,
+            TerraformUnlock::Force(token) => force(&context, resource, Some(token), &gone, &from).await,
+            TerraformUnlock::ForceUnnamed => force(&context, resource, None, &gone, &from).await,
         };
     }
     let lock = parse(&body).and_then(|lock: TerraformLock| lock.read(resource.clone(), asked.ttl));
@@ -105,19 +105,23 @@ async fn force(
     context: &HandlerContext,
     resource: ResourceName,
     named: Option<FencingToken>,
+    gone: &PeerClosed,
     from: &CallSource,
 ) -> Answer {
-    let Stamped { body: status, position } = context.service.status_to_force(resource.clone(), from).await?;
-    let Some(current) = status.fencing_token.and_then(|token| FencingToken::presented(token).ok()) else {
+    let Stamped { body: (status, awaited), position } =
+        context.service.status_to_force(resource.clone(), from).await?;
+    let held = status.fencing_token.and_then(|token| FencingToken::presented(token).ok());
+    let Some(current) = held.or(awaited) else {
         let body = ReleaseBody { released: true, already: true, revision: Some(context.service.revision()) };
         return ok(Ok(Stamped { body, position }));
     };
-    if named.is_none() && !TerraformLock::is_holder(&status) {
+    if named.is_none() && held.is_some() && !TerraformLock::is_holder(&status) {
         let detail = "the holder isn't Terraform, and the call names no lease: use `kunci force-release`";
         return Err(context.refuse(Problem::new(Code::NotHolder, detail)));
     }
     let forced = Forced { token: named.unwrap_or(current), reason: Reason::from_log(FORCE_REASON) };
-    ok(context.service.force_release(resource, forced, ForcedData::Kept, from).await)
+    let how = (ForceMode::AfterHolder { wait_timeout_ms: None }, ForcedData::Kept);
+    passed_on(context, context.service.force_release(resource, forced, how, from).await?, gone, from).await
 }
 
 impl LockParameters {

@@ -1,14 +1,15 @@
 //! The calls that read and change access control. They handle only the hashes of secrets.
 
 use super::key_data::data_kind;
-use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, refusal};
+use super::{AdmittedCall, CallKind, CallSource, Forcing, Outcome, Refused, Service, Stamped, refusal};
 use kunci_api::wire::{
-    AccessBody, AccessChangeBody, AccessCheckBody, AccessTokenBody, CallerBody, Code, LimitsBody,
+    AccessBody, AccessChangeBody, AccessCheckBody, AccessTokenBody, CallerBody, Code, ForceMode, LimitsBody,
     NewAccessToken, RoleBody, RuleBody, WhoAmIBody,
 };
 use kunci_core::access::{AccessState, CallerProof, ProvenCaller};
 use kunci_core::command::{AccessChange, ChangeAccess, Command, ForceRelease};
 use kunci_core::reply::{ChangeAccessReply, Reply};
+use kunci_core::view::ForcedView;
 use kunci_process::fair;
 use kunci_types::{
     AccessRight, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord, CallerLimits,
@@ -86,18 +87,37 @@ impl Service {
         leases: LeasesOfRemoved,
         from: &CallSource,
     ) -> Outcome<AccessChangeBody> {
-        let change = AccessChange::RemoveCaller { caller: caller.clone() };
-        let removed = self.change_access(None, vec![change], from).await?;
-        if leases == LeasesOfRemoved::End {
-            let admitted = self.admit(from, CallKind::ChangeAccess, ResourceScope::everything()).await?;
-            self.end_leases_of(&caller, &admitted).await?;
-        }
-        Ok(removed)
+        let forcing = self.remove_caller_in_mode(caller, leases, ForceMode::of(false, None), from).await?;
+        let Stamped { body: (body, _), position } = self.until_passed_on(forcing, from).await?;
+        Ok(Stamped { body, position })
     }
 
-    /// Ends the leases and keys that a caller has in this cell, except the keys that are data. The error names those that the cell
-    /// doesn't serve now.
-    async fn end_leases_of(&self, caller: &CallerName, admitted: &AdmittedCall) -> Result<(), Box<Refused>> {
+    async fn remove_caller_in_mode(
+        &self,
+        caller: CallerName,
+        leases: LeasesOfRemoved,
+        mode: ForceMode,
+        from: &CallSource,
+    ) -> Result<Forcing<AccessChangeBody>, Box<Refused>> {
+        let change = AccessChange::RemoveCaller { caller: caller.clone() };
+        let answer = self.change_access(None, vec![change], from).await?;
+        let (reason, mut holders) = (Reason::from_log("its caller was removed"), Vec::new());
+        if leases == LeasesOfRemoved::End {
+            let admitted = self.admit(from, CallKind::ChangeAccess, ResourceScope::everything()).await?;
+            holders = self.end_leases_of(&caller, &reason, mode, &admitted).await?;
+        }
+        Ok(Forcing { answer, holders, reason, mode })
+    }
+
+    /// Ends the leases and keys that a caller has in this cell, except the keys that are data. Returns those whose locks haven't
+    /// passed on. The error names those that the cell doesn't serve now.
+    async fn end_leases_of(
+        &self,
+        caller: &CallerName,
+        reason: &Reason,
+        mode: ForceMode,
+        admitted: &AdmittedCall,
+    ) -> Result<Vec<ForcedView>, Box<Refused>> {
         let mut limit = ENDED_AT_ONCE;
         loop {
             let turn = fair::turn(fair::LargeRequest::Read).await;
@@ -109,22 +129,31 @@ impl Service {
             held.retain(|(name, token)| {
                 self.replica.local_view(|table| data_kind(&table.view(), name, *token)).value.is_none()
             });
-            // Data stays, so the search has to reach beyond it.
+            let mut awaited = Vec::new();
+            if mode != ForceMode::Now {
+                held.retain(|(name, token)| {
+                    self.closed_for(name, *token).map(|one| awaited.push(one)).is_none()
+                });
+            }
+            // Data stays, and so does what is forced already, so the search has to reach beyond them.
             if held.len() < ENDED_AT_ONCE && !is_all {
                 limit *= 2;
                 continue;
             }
             let paused = |name| view.as_ref().and_then(|view| view.misplaced(name));
-            let Some((first, _)) = held.first() else { return Ok(()) };
+            let Some((first, _)) = held.first() else { return Ok(awaited) };
             if let Some(why) = paused(first) {
                 let leases = refusal::some_leases(held.iter().map(|(name, token)| (name, *token)));
                 let detail = format!("{leases} can't be ended now: {}", self.misplaced(first, why).detail);
                 return Err(self.refuse(refusal::leases_remain(detail)));
             }
             for (resource, token) in held.iter().filter(|(name, _)| paused(name).is_none()).cloned() {
-                let reason = Reason::from_log("its caller was removed");
-                let command = Command::ForceRelease(ForceRelease { resource, token, reason });
-                match self.propose(command, admitted).await {
+                let forced = async {
+                    let handover = self.handover(&resource, token, mode, admitted).await?;
+                    let command = ForceRelease { resource, token, reason: reason.clone(), handover };
+                    self.propose(Command::ForceRelease(command), admitted).await
+                };
+                match forced.await {
                     // A move has taken the name meanwhile, which the next read shows.
                     Err(refused) if !matches!(refused.problem.code, Code::NotReady | Code::OtherCluster) => {
                         return Err(refused);
@@ -238,6 +267,7 @@ impl Service {
         match &answered.value {
             Reply::ChangeAccess(ChangeAccessReply::Changed { access_revision }) => Ok(Stamped {
                 body: AccessChangeBody {
+                    waits_for: Vec::new(),
                     access_revision: access_revision.get(),
                     warnings: Vec::new(),
                     revision: answered.revision.get(),

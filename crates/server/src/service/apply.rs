@@ -44,7 +44,12 @@ impl Service {
         }
         let changes = turn.run(|| checked_changes(asked, before, &from.credentials)).await.map_err(refuse)?;
         let warnings = changes.iter().flat_map(warnings).collect();
-        let body = |access_revision, revision| AccessChangeBody { access_revision, warnings, revision };
+        let body = |access_revision, revision| AccessChangeBody {
+            access_revision,
+            warnings,
+            waits_for: Vec::new(),
+            revision,
+        };
         let is_read = asked.dry_run || (changes.is_empty() && policy.is_none());
         let access = ChangeAccess { replaces: Some(before.revision()), changes };
         let command = match policy {

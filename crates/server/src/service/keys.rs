@@ -211,6 +211,13 @@ pub(super) fn not_done(service: &Service, refusal: &KeyRefusal) -> Problem {
             let detail = "`kunci import` hasn't finished: try again; `kunci closures` shows its names";
             Problem { reason: Some(REASON_IMPORT.to_owned()), ..Problem::new(Code::NotReady, detail) }
         }
+        KeyRefusal::Forced(resource) => {
+            let name = Quoted(resource.as_str());
+            let detail = format!(
+                "an operator has forced the release of {name}, so it can't be extended: stop the work, and delete the key"
+            );
+            about(resource, Problem { detail, ..refusal::lease_ended(kunci_types::LeaseEnd::Forced, None) })
+        }
         KeyRefusal::OthersKey(resource) => {
             let right = AccessRight::Force.as_str();
             let detail = format!(

@@ -3,20 +3,21 @@
 use super::draw::{RandomBlock, SESSION_ID_BYTES};
 use super::hidden::{hidden_by_cell, unconfirmed};
 use super::read::stamped;
-use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, refusal};
+use super::{AdmittedCall, CallKind, CallSource, Forcing, Outcome, Refused, Service, refusal};
 use kunci_api::wire::{
-    GuardEndedBody, KeptBody, ListedSessionBody, SESSION_PAGE_MAX, SessionBody, SessionEndedBody,
+    ForceMode, GuardEndedBody, KeptBody, ListedSessionBody, SESSION_PAGE_MAX, SessionBody, SessionEndedBody,
     SessionGrant, SessionLeaseBody, SessionProof, SessionRequest, SessionStatusBody, SessionTokensBody,
     SessionsBody, guard_id, secret_hash,
 };
 use kunci_core::LockTable;
 use kunci_core::cell::CellSet;
-use kunci_core::command::Command;
+use kunci_core::command::{Command, ForceRelease, Handover};
 use kunci_core::reply::{Repeated, Reply};
 use kunci_core::session::{
     BeginSession, GrantInSession, Losses, NativeSessionView, SessionClaim, SessionCommand, SessionReply,
 };
-use kunci_core::view::View;
+use kunci_core::view::{ForcedView, View};
+use kunci_process::fair;
 use kunci_replica::{LeaseEndSender, LogAnswer};
 use kunci_types::{
     FencingToken, Owner, Reason, ReplicationMode, ResourceName, ResourceScope, SessionFault, SessionId,
@@ -85,13 +86,51 @@ impl Service {
         &self,
         id: SessionId,
         reason: Reason,
+        mode: ForceMode,
         from: &CallSource,
-    ) -> Outcome<SessionBody> {
+    ) -> Result<Forcing<SessionBody>, Box<Refused>> {
         let admitted = self.admit(from, CallKind::ForceRelease, ResourceScope::everything()).await?;
-        let command = SessionCommand::Force { id, reason: reason.clone() };
-        let ended = self.propose_about_session(command, &admitted, from).await?;
-        tracing::warn!(session = %id, %reason, "a session was ended by force");
-        Ok(ended)
+        let waits = mode != ForceMode::Now && self.can_wait_for_holders();
+        if mode != ForceMode::Now
+            && !waits
+            && self.read(&admitted, |view| view.is_session_open(id)).await?.value
+        {
+            return Err(self.cannot_wait("the session isn't ended"));
+        }
+        let handover = if waits { Handover::AfterHolder } else { Handover::Now };
+        let command = SessionCommand::Force { id, reason: reason.clone(), handover };
+        let moved = self.replica.local_view(|table| table.moved_leases_ended_by(&command)).value;
+        let mut answered = self.propose(Command::Session(command), &admitted).await?;
+        let is_first = matches!(answered.value, Reply::Session(SessionReply::Ended(_)));
+        let mut holders = Vec::new();
+        if is_first {
+            tracing::warn!(session = %id, %reason, now = mode == ForceMode::Now, "a session was ended by force");
+            let ending = Box::pin(self.end_moved_leases(moved, Some((reason.clone(), handover)), from));
+            holders = ending.await.map_err(|problem| self.refuse(*problem))?;
+        }
+        if waits || !is_first {
+            let own = self.forced_with_session(id).await;
+            if !is_first && !own.is_empty() {
+                answered.value = Reply::Session(SessionReply::Ended(Repeated::Yes));
+            }
+            holders.extend(own);
+        }
+        if !waits {
+            // An earlier call has waited for these.
+            for ForcedView { resource, token, .. } in std::mem::take(&mut holders) {
+                let command = ForceRelease { resource, token, reason: reason.clone(), handover };
+                self.propose(Command::ForceRelease(command), &admitted).await?;
+            }
+        }
+        Ok(Forcing { answer: self.session_answer(&answered)?, holders, reason, mode })
+    }
+
+    /// The leases of a session that are forced, and whose holder may still work. The session itself is gone by then.
+    async fn forced_with_session(&self, id: SessionId) -> Vec<ForcedView> {
+        let turn = fair::turn(fair::LargeRequest::Read).await;
+        let frozen = self.replica.local_view(LockTable::snapshot).value;
+        let leases = turn.run(move || frozen.leases_in(id)).await;
+        leases.iter().filter_map(|(resource, token)| self.closed_for(resource, *token)).collect()
     }
 
     /// One page of the sessions, or of those with a lease on `resource`.
@@ -194,8 +233,6 @@ impl Service {
         };
         let before = self.federation().map(|_| self.replica.local_view(before).value);
         let (moved, end) = before.unwrap_or_default();
-        let reason =
-            if let SessionCommand::Force { reason, .. } = &command { Some(reason.clone()) } else { None };
         let mut answered = self.propose(Command::Session(command), admitted).await?;
         let in_other_cells = match &mut answered.value {
             Reply::Session(SessionReply::Kept(kept)) if self.federation().is_some() => {
@@ -203,7 +240,7 @@ impl Service {
                 Box::pin(self.keep_moved_leases(kept, Duration::from_millis(left_ms), from)).await
             }
             Reply::Session(SessionReply::Ended(_) | SessionReply::GuardEnded(_)) if !moved.is_empty() => {
-                Box::pin(self.end_moved_leases(moved, reason, from)).await
+                Box::pin(self.end_moved_leases(moved, None, from)).await.map(drop)
             }
             _ => Ok(()),
         };
@@ -224,6 +261,7 @@ impl Service {
                 revision,
             })),
             SessionReply::Ended(repeated) => Ok(SessionBody::Ended(SessionEndedBody {
+                waits_for: Vec::new(),
                 ended: true,
                 already: repeated == Repeated::Yes,
                 revision,

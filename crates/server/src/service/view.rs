@@ -4,12 +4,12 @@
 
 use crate::wall_clock;
 use kunci_api::wire::{
-    ClosureBody, EventBody, HolderBody, ListedBody, ModeFields, REASON_HOLD_LIMIT, WaiterBody,
-    prefix_or_resource,
+    ClosureBody, EventBody, ForcedLeaseBody, HolderBody, ListedBody, ModeFields, REASON_HOLD_LIMIT,
+    WaiterBody, prefix_or_resource,
 };
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_core::key::ViewOf;
-use kunci_core::view::{ClosureView, HeldView, ListedResource, WaiterView};
+use kunci_core::view::{ClosureView, ForcedView, HeldView, ListedResource, WaiterView};
 use kunci_types::{Origin, Permits};
 
 const _: () = assert!(kunci_api::wire::WITHOUT_END_MS == kunci_core::view::WITHOUT_END_MS);
@@ -65,6 +65,15 @@ pub(super) fn holder(held: HeldView, origin: Option<&Origin>) -> HolderBody {
         metadata: held.metadata.map(String::from),
         caller,
         address,
+    }
+}
+
+pub(super) fn forced(holder: &ForcedView) -> ForcedLeaseBody {
+    ForcedLeaseBody {
+        resource: holder.resource.to_string(),
+        holder: holder.owner.to_string(),
+        fencing_token: holder.token.get(),
+        remaining_ms: holder.remaining_ms,
     }
 }
 
@@ -141,8 +150,8 @@ fn change_body(change: &ResourceChange, body: EventBody) -> EventBody {
             (token, EventBody { reason: is_at_hold_limit.then(|| REASON_HOLD_LIMIT.to_owned()), ..body })
         }
         ResourceChange::Abandoned { token } => (token, body),
-        ResourceChange::Forced { token, reason } => {
-            (token, EventBody { reason: Some(reason.to_string()), ..body })
+        ResourceChange::Forced { token, reason, closed_ms } => {
+            (token, EventBody { reason: Some(reason.to_string()), closed_ms: *closed_ms, ..body })
         }
         ResourceChange::Transferred { token, to } => (token, EventBody { to: Some(to.to_string()), ..body }),
         ResourceChange::Queued

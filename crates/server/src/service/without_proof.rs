@@ -3,11 +3,12 @@
 use super::view::listed;
 use super::{CallKind, CallSource, Outcome, Service, Stamped, not_released, refusal};
 use kunci_api::wire::{Cancelled, ListedBody, ReleaseBody};
+use kunci_core::RequestKey;
 use kunci_core::access::AccessVerdict;
 use kunci_core::command::{Cancel, Command, Proof, Release};
 use kunci_core::reply::{CancelReply, LeaseEnd, NotHolder, Reply};
-use kunci_core::view::ListedResource;
-use kunci_types::{ResourceName, ResourceScope};
+use kunci_core::view::{ListedResource, View};
+use kunci_types::{FencingToken, ResourceName, ResourceScope};
 
 impl Service {
     /// Releases a lease that the caller knows only by its request id. It first cancels the request, which returns the grant, and
@@ -22,18 +23,23 @@ impl Service {
         from: &CallSource,
     ) -> Outcome<ReleaseBody> {
         let admitted = self.admit_for(from, CallKind::Release, &resource).await?;
-        let cancel = Cancel { resource: resource.clone(), caller: admitted.caller(&owner), request_id };
+        let caller = admitted.caller(&owner);
+        let request = RequestKey::new(&caller, &request_id);
+        let forced = self.replica.local_view(|table| table.forced_lease_id(&resource, &request)).value;
+        let release = |lease_id| {
+            let (resource, proof) = (resource.clone(), Proof::LeaseId(lease_id));
+            Command::Release(Release { resource, proof, close_for: None, session: None })
+        };
+        if let Some(lease_id) = forced {
+            // This lets the lock pass on.
+            return self.released(&self.propose(release(lease_id), &admitted).await?);
+        }
+        let cancel = Cancel { resource: resource.clone(), caller, request_id };
         let answered = self.propose(Command::Cancel(cancel), &admitted).await?;
         let Reply::Cancel(reply) = answered.value else { return Err(self.astray(&answered)) };
         let problem = match reply {
             CancelReply::Granted(grant) => {
-                let release = Release {
-                    resource,
-                    proof: Proof::LeaseId(grant.lease_id),
-                    close_for: None,
-                    session: None,
-                };
-                return self.released(&self.propose(Command::Release(release), &admitted).await?);
+                return self.released(&self.propose(release(grant.lease_id), &admitted).await?);
             }
             CancelReply::LeaseEnded { how: LeaseEnd::Released, .. } => {
                 let revision = Some(answered.revision.get());
@@ -49,7 +55,8 @@ impl Service {
         Err(self.refused_at(not_released(problem), &answered))
     }
 
-    /// The status of a resource, for an operator who means to end its lease and doesn't know the token.
+    /// The status of a resource, for an operator who means to end its lease and doesn't know the token. It comes with the
+    /// token of a holder that is forced already, and may still work.
     ///
     /// # Errors
     /// When the caller may not end it, or this node can't prove that it leads.
@@ -57,10 +64,12 @@ impl Service {
         &self,
         resource: ResourceName,
         from: &CallSource,
-    ) -> Outcome<ListedBody> {
+    ) -> Outcome<(ListedBody, Option<FencingToken>)> {
         let admitted = self.admit_for(from, CallKind::ForceRelease, &resource).await?;
-        let answered = self.read_of(&admitted, &resource, |table| table.status(&resource)).await?;
-        let body = listed(ListedResource { resource, status: answered.value });
+        let read = |table: &View<'_>| (table.status(&resource), table.forced_holders(&resource));
+        let answered = self.read_of(&admitted, &resource, read).await?;
+        let (status, forced) = answered.value;
+        let body = (listed(ListedResource { resource, status }), forced.first().map(|holder| holder.token));
         Ok(Stamped { body, position: answered.position })
     }
 

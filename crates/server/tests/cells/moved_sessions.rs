@@ -115,7 +115,9 @@ async fn a_dead_cell_costs_a_session_only_the_leases_in_it() {
 
 #[virtual_time::test]
 async fn the_end_of_a_session_fails_and_names_the_leases_that_it_could_not_end() {
-    for (verb, body) in [("force-end", json!({"reason": "stuck"})), ("end", json!({"secret": SECRET}))] {
+    for (verb, body) in
+        [("force-end", json!({"reason": "stuck", "now": true})), ("end", json!({"secret": SECRET}))]
+    {
         let (root, eu) = two_cells().await;
         let (id, grants) = session_with(&root, 600, ["z/1", "n/1"]).await;
         assign(&[&root, &eu], "n", "0-1023", "eu").await;
@@ -137,7 +139,27 @@ async fn the_session_of_a_moved_lease_is_found_by_its_resource_and_ended_with_it
     assign(&[&root, &eu], "n", "0-1023", "eu").await;
 
     assert_eq!(column(&ok(eu.get("/sessions?resource=n%2F1").await), "sessions", "sessionId"), json!([id]));
-    ok(eu.post(&format!("/sessions/{id}/force-end"), json!({"reason": "stuck"})).await);
+    ok(eu.post(&format!("/sessions/{id}/force-end"), json!({"reason": "stuck", "now": true})).await);
 
     assert_eq!(ok(eu.get("/locks/n%2F1").await).body["held"], false);
+}
+
+#[virtual_time::test]
+async fn the_end_of_a_session_waits_for_its_moved_lease_which_stays_closed_through_another_move() {
+    let (root, eu) = two_cells().await;
+    let (id, grants) = session_with(&root, 600, ["n/1"]).await;
+    assign(&[&root, &eu], "n", "0-1023", "eu").await;
+
+    let mut ending =
+        root.sent("POST", &format!("/sessions/{id}/force-end"), &json!({"reason": "stuck"})).await;
+    kunci_harness::http_node::until("it is forced", async || {
+        eu.get("/locks/n%2F1").await.body["held"] == false
+    })
+    .await;
+    assign(&[&root, &eu], "n", "0-1023", "root").await;
+
+    assert!(eu.acquire("n%2F1", "b").await.is(409, "lock_delay"));
+    root.post("/locks/n%2F1/release", json!({"leaseId": field(&grants[0], "lease")})).await;
+    ok(ending.reply().await);
+    ok(eu.acquire("n%2F1", "b").await);
 }

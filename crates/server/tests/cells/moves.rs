@@ -91,7 +91,9 @@ async fn a_keep_covers_the_moved_leases_of_its_session_or_fails() {
     assert_eq!(field(&ask("K").await, "lost"), "0");
 
     let token: u64 = field(&forced, "token").parse().unwrap();
-    ok(eu.post("/locks/n%2F1/force-release", json!({"fencingToken": token, "reason": "test"})).await);
+    ok(eu
+        .post("/locks/n%2F1/force-release", json!({"fencingToken": token, "reason": "test", "now": true}))
+        .await);
     assert_eq!(
         (field(&ask("K").await, "lost"), field(&ask("I").await, "tokens")),
         ("1", field(&kept, "token"))
@@ -170,7 +172,9 @@ async fn a_cancel_and_the_news_of_a_force_release_pass_through_the_old_cell() {
 
     assert_eq!(field(&line(&root, "C n/1 1 owner=a").await, "token"), token.to_string());
     assert!(line(&root, "C n/1 2 owner=a").await.starts_with("C C n/1 req=2 "));
-    ok(eu.post("/locks/n%2F1/force-release", json!({"fencingToken": token, "reason": "test"})).await);
+    ok(eu
+        .post("/locks/n%2F1/force-release", json!({"fencingToken": token, "reason": "test", "now": true}))
+        .await);
 
     holder.read_until(&format!("L ? key=n/1 token={token} reason=forced")).await;
 }

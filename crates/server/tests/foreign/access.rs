@@ -182,11 +182,31 @@ async fn ending_the_leases_of_a_removed_caller_keeps_its_counters() {
     }
     assert_eq!(removed.say("SET jobs/lock a PX 600000").await, "+OK");
 
-    let reply =
-        node.call_with(&bearer("root"), "DELETE", "/access/callers/a?endLeases=true", Value::Null).await;
+    let reply = node
+        .call_with(&bearer("root"), "DELETE", "/access/callers/a?endLeases=true&now=true", Value::Null)
+        .await;
 
     assert_eq!(reply.status, 200, "{}", reply.text);
     assert_eq!([other.say("INCR jobs/counter-0").await, other.say("GET jobs/lock").await], [":2", "$-1"]);
+}
+
+#[virtual_time::test]
+async fn the_locks_of_a_removed_caller_pass_on_only_when_they_have_run_out() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+    let began = tokio::time::Instant::now();
+    assert_eq!(redis_as(&node, "a").await.say("SET jobs/key a PX 3000").await, "+OK");
+    let lease = json!({"clientId": "w", "leaseDurationMs": 5_000});
+    assert_eq!(node.call_with(&bearer("a"), "POST", "/locks/jobs%2Flease/acquire", lease).await.status, 200);
+
+    let reply =
+        node.call_with(&bearer("root"), "DELETE", "/access/callers/a?endLeases=true", Value::Null).await;
+
+    assert!(reply.status == 200 && began.elapsed().as_secs() >= 5, "{}", reply.text);
+    let mut other = redis_as(&node, "b").await;
+    for name in ["jobs/key", "jobs/lease"] {
+        assert_eq!(other.say(&format!("SET {name} b NX PX 1000")).await, "+OK");
+    }
 }
 
 #[virtual_time::test]
@@ -224,11 +244,11 @@ async fn a_sessions_secret_replaces_no_right() {
     assert!(post("a", "/locks/other/acquire", in_session).await.is(403, "forbidden"));
     assert!(post("reader", &keep, json!({"secret": SECRET})).await.is(403, "forbidden"));
     assert!(post("reader", "/guards/end", json!({"guard": SECRET})).await.is(403, "forbidden"));
-    assert!(post("b", &force, json!({"reason": "why"})).await.is(403, "forbidden"));
+    assert!(post("b", &force, json!({"reason": "why", "now": true})).await.is(403, "forbidden"));
     assert!(node.call_with(&bearer("b"), "GET", "/sessions", Value::Null).await.is(403, "forbidden"));
 
     assert_eq!(post("a", &keep, json!({"secret": SECRET})).await.status, 200);
     let listed = node.call_with(&bearer("reader"), "GET", "/sessions", Value::Null).await;
     assert!(listed.text.contains(id) && !listed.text.contains(SECRET), "{}", listed.text);
-    assert_eq!(post("on-call", &force, json!({"reason": "why"})).await.status, 200);
+    assert_eq!(post("on-call", &force, json!({"reason": "why", "now": true})).await.status, 200);
 }

@@ -70,7 +70,11 @@ async fn a_key_is_shown_forced_and_audited_and_its_value_never() {
     }
 
     let forced = node
-        .call("POST", "/locks/job/force-release", json!({"fencingToken": token, "reason": "stuck"}))
+        .call(
+            "POST",
+            "/locks/job/force-release",
+            json!({"fencingToken": token, "reason": "stuck", "now": true}),
+        )
         .await;
 
     assert_eq!(forced.body["holder"], status.body["holder"]);
@@ -105,4 +109,20 @@ async fn a_thousand_polls_of_a_held_lock_add_no_log_entry() {
     let (after, ticks) = (replica.status(), 10 * began.elapsed().as_secs() + 10);
     assert!(after.applied_index.get() - before.applied_index.get() <= ticks, "{before:?} {after:?}");
     assert_eq!(after.revision, before.revision);
+}
+
+#[virtual_time::test]
+async fn a_forced_key_is_not_extended_and_stays_until_its_client_deletes_it() {
+    let node = WholeNode::start().await;
+    let mut redis = node.redis().await;
+    assert_eq!(redis.say("SET job a NX PX 60000").await, "+OK");
+    let token = node.get("/locks/job").await.body["fencingToken"].clone();
+    let force = json!({"fencingToken": token, "reason": "stuck", "waitTimeoutMs": 0});
+
+    assert_eq!(node.call("POST", "/locks/job/force-release", force).await.status, 202);
+
+    let extended = redis.say("PEXPIRE job 600000").await;
+    assert!(extended.starts_with("-ERR") && extended.contains("forced"), "{extended}");
+    assert_eq!(redis.say("SET job b NX PX 60000").await, "$-1");
+    assert_eq!([redis.say("DEL job").await, redis.say("SET job b NX PX 60000").await], [":1", "+OK"]);
 }

@@ -312,7 +312,7 @@ async fn only_the_contender_of_a_semaphore_is_shown_as_a_waiter_and_spared_by_a_
 
     for (list, place, is_released) in [("/locks?prefix=s-", 0, false), ("/locks?prefix=s%2F", 1, true)] {
         let token = node.get(list).await.body["locks"][place]["fencingToken"].clone();
-        let request = json!({"fencingToken": token, "reason": "stuck"});
+        let request = json!({"fencingToken": token, "reason": "stuck", "now": true});
         assert_eq!(node.call("POST", "/locks/s/force-release", request).await.body["released"], is_released);
     }
 }

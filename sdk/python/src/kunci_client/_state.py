@@ -44,6 +44,9 @@ class Loss(StrEnum):
 # After these losses the server may still count the lease as current.
 OWN_LOSSES = frozenset({Loss.DEADLINE, Loss.HOLD_LIMIT})
 
+# After these losses others may wait for a release. A keep reveals a forced lease only as unknown.
+AWAITS_RELEASE = OWN_LOSSES | {Loss.FORCED, Loss.UNKNOWN}
+
 EXPLANATIONS = {
     Loss.DEADLINE: "no renewal was answered before its deadline",
     Loss.HOLD_LIMIT: "the policy's limit on holding it is reached",

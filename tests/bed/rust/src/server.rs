@@ -88,8 +88,7 @@ impl Server {
 
     /// Ends a lease, as an operator.
     pub fn force(&self, resource: &str) {
-        let body =
-            serde_json::json!({ "fencingToken": self.status(resource)["fencingToken"], "reason": "test" });
+        let body = serde_json::json!({ "fencingToken": self.status(resource)["fencingToken"], "reason": "test", "now": true });
         let path = format!("/locks/{resource}/force-release");
         let (status, answer) = self.node.call("POST", &path, Some(&body)).unwrap();
         assert_eq!(status, 200, "{answer}");

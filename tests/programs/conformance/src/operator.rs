@@ -12,6 +12,7 @@ use std::fs;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 use tokio::time::timeout;
 
@@ -115,7 +116,22 @@ impl ClusterOperator {
 
     pub(crate) async fn force_release(&self, resource: &str) -> anyhow::Result<()> {
         let token = &self.status(resource).await?["fencingToken"];
-        self.run(&format!("force-release {resource} --token {token} --reason conformance")).await.map(drop)
+        self.run(&format!("force-release {resource} --now --token {token} --reason conformance"))
+            .await
+            .map(drop)
+    }
+
+    /// Starts a plain forced release, which ends when the lock has passed on.
+    pub(crate) async fn begin_force_release(&self, resource: &str) -> anyhow::Result<()> {
+        let token = &self.status(resource).await?["fencingToken"];
+        let mut command =
+            self.command(&format!("force-release {resource} --token {token} --reason conformance"));
+        let mut child = command.env("KUNCI_ENDPOINTS", &self.endpoints).stderr(Stdio::piped()).spawn()?;
+        // Its first line says what it waits for. The lease stays forced without the command.
+        let mut lines = BufReader::new(child.stderr.take().context("it has no standard error")?).lines();
+        let said = timeout(HANG, lines.next_line()).await??.unwrap_or_default();
+        ensure!(said.contains("waiting for"), "`kunci force-release` doesn't wait: {said}");
+        Ok(())
     }
 
     /// Makes the cluster's authority, one certificate for all nodes, one for `worker`, and a second authority that the cluster

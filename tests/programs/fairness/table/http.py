@@ -99,7 +99,7 @@ LOCKS = [
         http("DELETE /locks/{resource}", PROOF, of=NEW),
     ),
     Row(ACQUIRE, lock("transfer", {**PROOF, "toClientId": OWNER, "leaseDurationMs": 1000})),
-    Row(ACQUIRE, lock("force-release", f'{{"fencingToken":<granted>,"reason":"{REASON}"}}')),
+    Row(ACQUIRE, lock("force-release", f'{{"fencingToken":<granted>,"now":true,"reason":"{REASON}"}}')),
     Row(ACQUIRE, lock("release", {**PROOF, "closeMs": 3_600_000}), lock("open", expect='200 {"opened":true,"revision')),
     Row(
         lock("acquire", {**ASKED, "everyMs": 86_400_000}, expect=GRANTED),
@@ -127,7 +127,7 @@ LOCKS = [
     Row(session("leases", {"secret": SECRET}, size=800).pipelined(DEPTH), needs=SESSION),
     Row(session("end", {"secret": DOOMED_SECRET}, "<doomed>"), note="17,000 leases", needs=native.doomed_session(17)),
     Row(
-        http("POST /sessions/{sessionId}/force-end", {"reason": REASON}, of="<doomed>", expect="200|409 .*(_forced|unknown_session)"),
+        http("POST /sessions/{sessionId}/force-end", {"reason": REASON, "now": True}, of="<doomed>", expect="200|409 .*(_forced|unknown_session)"),
         note="17,000 leases",
         needs=native.doomed_session(17),
     ),
@@ -191,7 +191,7 @@ SETTINGS = [
         http("PUT /policy", '{"replaces":<read>,"policy":{"closeMsMax":1<unique>}}').or_else('409 .*"policy_changed"'),
         needs=[LEASES, native.QUEUES],
     ),
-    Row(http("DELETE /access/callers/{caller}", of="doomed", query="endLeases=true"), note="256 leases", needs=DOOMED_CALLER),
+    Row(http("DELETE /access/callers/{caller}", of="doomed", query="endLeases=true&now=true"), note="256 leases", needs=DOOMED_CALLER),
     Row(http("GET /access", size=16 << 20), needs=ACCESS, costly=True),
     Row(http("GET /access/check", query=f"caller=ruled&right=lock&resource={longest('')}").pipelined(DEPTH), needs=ACCESS),
     Row(http("PUT /access/mode", {"mode": "<mode>"}), needs=ACCESS),

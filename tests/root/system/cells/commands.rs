@@ -31,7 +31,7 @@ fn every_verb_works_at_another_cells_address_by_both_protocols() {
         let next = ask(&format!("transfer eu/1 --to b {}", lease(&grant)));
         assert_eq!(ask("status eu/1")["holder"], "b");
         ask(&format!("release eu/1 {}", lease(&next)));
-        ask(&format!("force-release eu/1 --reason test --token {}", token(&ask("acquire eu/1 --try"))));
+        ask(&format!("force-release eu/1 --now --reason test --token {}", token(&ask("acquire eu/1 --try"))));
         assert!(ask("history eu/1")["events"].as_array().unwrap().len() >= 6);
         cells.done(2, &format!("exec eu/1 eu/2 --try {at} -- true"));
         cells.fails(2, &format!("acquire eu/1 us/1 {at}"), 1, "which cell owns what");
@@ -86,7 +86,7 @@ fn sessions_of_other_cells_are_listed_shown_and_ended_by_an_operator_or_their_gu
     assert_eq!(session["cell"], "cell-1");
     let id = session["sessionId"].as_str().unwrap();
     assert!(cells.done(2, &format!("sessions show {id}")).stdout.contains("eu/1"));
-    cells.done(2, &format!("sessions end {id} --reason test"));
+    cells.done(2, &format!("sessions end {id} --now --reason test"));
     assert_eq!(pairs(&cells.json(2, "ls")["locks"], ["resource", "cell"]), ["us/1 root"]);
 
     guard.signal("TERM");

@@ -78,11 +78,11 @@ fn the_leases_of_a_removed_caller_end_right_after_a_move_or_the_command_names_th
     }
     cells.done(0, "cells move a root");
 
-    cells.done(0, "access caller remove app --end-leases");
+    cells.done(0, "access caller remove app --end-leases --now");
 
     assert_eq!(cells.json(0, "ls")["locks"], json!([]));
     cells.kill(1);
-    cells.fails(0, "access caller remove app --end-leases", UNKNOWN, "may remain in cell cell-1");
+    cells.fails(0, "access caller remove app --end-leases --now", UNKNOWN, "may remain in cell cell-1");
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn a_forced_end_names_the_lease_in_a_stopped_cell_and_its_advice_frees_it() {
     let held = token(&cells.json(0, "status a/1"));
     signal(cells.dev.pid(1).unwrap(), "STOP");
 
-    let ended = run(&mut cells.at(0, &format!("sessions end {id} --reason stuck")));
+    let ended = run(&mut cells.at(0, &format!("sessions end {id} --now --reason stuck")));
 
     signal(cells.dev.pid(1).unwrap(), "CONT");
     assert!(
@@ -119,7 +119,7 @@ fn a_forced_end_names_the_lease_in_a_stopped_cell_and_its_advice_frees_it() {
         "{ended:?}"
     );
     // The request that has waited in the stopped cell may come first.
-    run(&mut cells.at(1, &format!("force-release a/1 --token {held} --reason stuck")));
+    run(&mut cells.at(1, &format!("force-release a/1 --now --token {held} --reason stuck")));
     assert_eq!(cells.json(1, "status a/1")["held"], false);
 }
 
@@ -134,7 +134,7 @@ fn a_sealed_move_fails_ranges_and_the_removal_of_a_holder_until_it_has_ended() {
     seal_jobs(root, || drop(cells.done(0, "cells move jobs cell-1 --no-wait")), stop);
 
     assert_ranges_fail(root);
-    let removed = run(&mut cells.at(0, "access caller remove app --end-leases"));
+    let removed = run(&mut cells.at(0, "access caller remove app --end-leases --now"));
     signal(cells.dev.pid(1).unwrap(), "CONT");
 
     let named = format!("jobs/held with token {}", token(&held));
@@ -142,7 +142,7 @@ fn a_sealed_move_fails_ranges_and_the_removal_of_a_holder_until_it_has_ended() {
     assert_eq!(cells.json(0, "status z/1")["held"], false);
 
     cells.done(0, "cells move jobs cell-1");
-    cells.done(0, "access caller remove app --end-leases");
+    cells.done(0, "access caller remove app --end-leases --now");
     assert_eq!(cells.json(0, "status jobs/held")["held"], false);
     assert!(etcd(root, "kv/deleterange", &jobs()).contains("is in cell cell-1"));
     assert!(etcd(target, "kv/range", &jobs()).contains("am9icy9h"));

@@ -2,6 +2,7 @@
 //! those programs themselves.
 
 use kunci_harness::cluster::{acquire, done};
+use kunci_harness::node::call;
 use kunci_harness::{Cluster, until, until_some};
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
@@ -193,10 +194,24 @@ fn a_forced_unlock_ends_the_lease_that_it_names_or_else_one_of_terraform() {
     assert_eq!(ask(node, "UNLOCK", "").1["holder"], "bob@host");
     assert_eq!(ask(node, "UNLOCK", "").1["already"], true);
 
-    let other = acquire(node, "tf%2Fprod", "worker")["fencingToken"].to_string();
+    let other = acquire(node, "tf%2Fprod", "worker");
     assert_eq!(ask(node, "LOCK", &run("eve")).1["Who"], "worker");
     assert_eq!(code(ask(node, "UNLOCK", "")), "409 not_holder");
-    assert_eq!(ask(node, "UNLOCK", &forcing(&other)).0, 200);
+    std::thread::scope(|scope| {
+        let unlocking = scope.spawn(|| ask(node, "UNLOCK", &forcing(&other["fencingToken"].to_string())).0);
+        until("it is forced", || call(node, "GET", "/locks/tf%2Fprod", None).unwrap().1["held"] == false);
+        assert_eq!(ask(node, "LOCK", &run("eve")).0, 423, "a lease with an end waits for its holder");
+        let proof = json!({ "leaseId": other["leaseId"] });
+        call(node, "POST", "/locks/tf%2Fprod/release", Some(&proof)).unwrap();
+        assert_eq!(unlocking.join().unwrap(), 200);
+    });
+
+    // Terraform lets go with its own unlock.
+    let own = ask_with(node, &format!("LOCK {PATH}?ttl=1h"), JSON, &run("eve")).1["fencingToken"].clone();
+    let force = json!({ "fencingToken": own, "reason": "stuck", "waitTimeoutMs": 0 });
+    assert_eq!(call(node, "POST", "/locks/tf%2Fprod/force-release", Some(&force)).unwrap().0, 202);
+    assert_eq!(ask(node, "UNLOCK", &run("eve")).1["reason"], "forced");
+    assert_eq!(ask(node, "LOCK", &run("kim")).0, 200);
 }
 
 #[test]

@@ -69,7 +69,7 @@ async fn each_call_needs_an_access_token_in_force_and_its_right() {
     );
     requests.unbounded_send(watch("jobs/b")).unwrap();
     assert!(!next().await.canceled);
-    nodes.done(&format!("access caller remove two --end-leases {AS_ADMIN}"));
+    nodes.done(&format!("access caller remove two --end-leases --now {AS_ADMIN}"));
     assert!(next().await.canceled);
     assert_eq!(text(second.grant(600).await), "etcdserver: invalid auth token");
     assert!(!nodes.log(0).contains(&one));

@@ -59,7 +59,7 @@ async fn an_operator_sees_the_holder_and_the_waiters_of_a_lock_and_ends_the_hold
     assert_eq!(listed.len(), 2);
     assert!(listed.iter().all(|key| key["held"] == (key["fencingToken"] == token)), "{listed:?}");
 
-    let request = json!({ "fencingToken": token, "reason": "stuck" });
+    let request = json!({ "fencingToken": token, "reason": "stuck", "now": true });
     let force = || nodes.node(0).call("POST", "/locks/q/force-release", Some(&request)).unwrap();
     assert_eq!(force().0, 200);
     assert_eq!(force().1["reason"], "other_lease");
@@ -121,7 +121,8 @@ async fn a_waiters_key_is_ended_only_by_its_own_name_and_with_a_warning() {
     let keys = client.queue("q", 2).await;
     let name_of = |place: usize| std::str::from_utf8(&keys[place].key).unwrap();
     let force = |name: &str, place: usize| {
-        let command = format!("force-release {name} --token {} --reason stuck", keys[place].create_revision);
+        let command =
+            format!("force-release {name} --now --token {} --reason stuck", keys[place].create_revision);
         let ran = run(&mut nodes.command(&command));
         (ran.code, ran.stderr.contains("was only waiting"))
     };

@@ -59,7 +59,7 @@ fn every_verb_takes_either_form_of_an_address() {
         {
             does(verb);
         }
-        does(&format!("force-release r --token {token} --reason test"));
+        does(&format!("force-release r --now --token {token} --reason test"));
         assert!(server.is_free("r"));
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::death_watch::{DeathWatch, TTL, WITH_TTL};
 use crate::helpers::{has, side_by_side};
-use kunci_harness::processes::Background;
+use kunci_harness::processes::{Background, Ran};
 use kunci_harness::server::{Server, Supervised, deaf_pair, exec, finish, kunci, signal};
 use kunci_harness::{tempdir, until};
 use std::path::Path;
@@ -34,6 +34,46 @@ fn when_the_lease_is_forced_to_end_the_whole_group_is_ended_and_the_code_is_76()
         assert_eq!(ran.code, Some(76), "{ran:?}");
         has(&ran.stderr, &format!("the lock on {protocol} is lost, the server says: an operator ended it"));
     }
+}
+
+fn force_release(server: &Server, resource: &str) -> Ran {
+    let token = server.status(resource)["fencingToken"].clone();
+    server.done(&format!("force-release {resource} --token {token} --reason stuck"))
+}
+
+/// Without the release by `exec`, the command would return after an hour.
+#[test]
+fn a_forced_lock_passes_on_as_soon_as_its_command_is_dead() {
+    let server = Server::start();
+    for protocol in ["native", "http"] {
+        let running = Supervised::start(deaf_pair, |script| {
+            let mut command = kunci("exec --ttl 1h --owner a");
+            command.args(server.option(protocol)).args([protocol, "--", "sh", "-c", script]);
+            command
+        });
+
+        let forced = force_release(&server, protocol);
+
+        assert!(!running.is_alive() && server.status(protocol)["lockDelayMs"].is_null(), "{forced:?}");
+        has(&forced.stderr, &format!("waiting for a to let go of {protocol}"));
+        assert_eq!(finish(running.wrapper).code, Some(76));
+    }
+}
+
+/// A stopped `exec` hears nothing, like one that is cut off.
+#[test]
+fn a_forced_lock_whose_holder_cannot_be_told_passes_on_only_when_its_command_is_dead() {
+    let server = Server::start();
+    let running = Supervised::start(deaf_pair, |script| exec(&server, "r", "--ttl 5s", script));
+    until_renewed(&server);
+    signal(running.wrapper.id(), "STOP");
+
+    let forced = force_release(&server, "r");
+
+    let is_alive = running.is_alive();
+    signal(running.wrapper.id(), "CONT");
+    assert!(!is_alive, "{forced:?}");
+    assert_eq!(finish(running.wrapper).code, Some(76));
 }
 
 /// The server keeps the lease for one TTL after the last renewal that it saw. The command's process group is dead before that.

@@ -149,7 +149,7 @@ fn watch_top_and_audit_show_modes_transfers_and_closures() {
         &server.done("status r").stdout,
         "… HELD FOR HOLD LIMIT IN PERMITS ADDRESS\na 1 … 2 127.0.0.1:…\nc 4 … 3 127.0.0.1:…",
     );
-    let transferred = server.ask("http", "force-release r --token 2 --reason stuck");
+    let transferred = server.ask("http", "force-release r --now --token 2 --reason stuck");
     assert_shown(&transferred.stderr, "…; `kunci status` shows each holder's token");
     assert_shown(&server.done("top").stdout, "…! prefix r is closed …\nr a and 1 more (permits 5/10) 1 …");
     let top = server.done("top --json").json();

@@ -46,7 +46,7 @@ fn a_closed_name_looks_held_and_a_forced_key_is_gone() {
     assert_eq!(client.ask("PEXPIRE jobs/a 500000"), ":1");
 
     let token = client.number("KUNCI.TOKEN jobs/a secret");
-    done(&format!("force-release jobs/a --token {token} --reason stuck {endpoints}"));
+    done(&format!("force-release jobs/a --now --token {token} --reason stuck {endpoints}"));
     assert_eq!(client.ask("GET jobs/a"), "$-1");
 }
 
@@ -129,8 +129,10 @@ fn data_is_shown_as_what_it_is_and_deleted_only_when_asked() {
         assert!(kunci("status k").stdout.starts_with(&format!("k {said}\n")), "{commands:?}");
         assert!(kunci("ls").stdout.contains(kind), "{commands:?}");
 
-        let force =
-            format!("force-release k --token {} --reason stuck", holder(nodes.address(0), "k").unwrap().1);
+        let force = format!(
+            "force-release k --now --token {} --reason stuck",
+            holder(nodes.address(0), "k").unwrap().1
+        );
         let refused = kunci(&force);
         assert!(
             refused.stderr.contains(&said) && refused.stderr.contains("--delete-data"),
@@ -145,7 +147,7 @@ fn data_is_shown_as_what_it_is_and_deleted_only_when_asked() {
         client.ask(lock);
         assert!(kunci("status k").stdout.starts_with("k is held\n"), "{lock}");
         let token = holder(nodes.address(0), "k").unwrap().1;
-        assert_eq!(kunci(&format!("force-release k --token {token} --reason stuck")).code, Some(0));
+        assert_eq!(kunci(&format!("force-release k --now --token {token} --reason stuck")).code, Some(0));
     }
 }
 

@@ -1,12 +1,12 @@
 //! Draws the commands of kunci's own clients.
 
 use super::history::RandomHistory;
-use kunci_core::RequestKey;
 use kunci_core::command::{
-    Abandon, Acquire, Cancel, Command, Departure, Detach, ForceRelease, LeaseLasts, Proof, Release, Renew,
-    Renewal, RequestIdFrom, Transfer,
+    Abandon, Acquire, Cancel, Command, Departure, Detach, ForceRelease, Handover, LeaseLasts, Proof, Release,
+    Renew, Renewal, RequestIdFrom, Transfer,
 };
 use kunci_core::session::{BeginSession, SessionClaim, SessionCommand};
+use kunci_core::{FeatureLevel, RequestKey};
 use kunci_types::{
     Attempt, Caller, CloseFor, LeaseId, LockDelay, LockMode, LockSet, Owner, Permits, Reason, RequestId,
     ResourceName, SecretHash, Wait,
@@ -92,12 +92,19 @@ impl RandomHistory {
     /// Ends a lease, a key or an ephemeral znode.
     pub(super) fn force_release(&self, at: usize) -> Option<Command> {
         let listed = self.random.any(self.table(at).view().list("", None, usize::MAX))?;
-        let token = listed.status.holder?.token;
+        let forced = self.random.any(self.table(at).view().forced_holders(&listed.resource));
+        let token = forced.map(|holder| holder.token).or(listed.status.holder.map(|holder| holder.token))?;
         Some(Command::ForceRelease(ForceRelease {
             resource: listed.resource,
             token,
             reason: Reason::from_log("stuck"),
+            handover: self.handover(at),
         }))
+    }
+
+    fn handover(&self, at: usize) -> Handover {
+        let can_wait = self.table(at).feature_level() >= FeatureLevel::HANDOVER;
+        if can_wait && !self.random.one_in(3) { Handover::AfterHolder } else { Handover::Now }
     }
 
     pub(super) fn transfer(&self, _: usize) -> Option<Command> {
@@ -141,7 +148,11 @@ impl RandomHistory {
 
     pub(super) fn force_session(&self, at: usize) -> Option<Command> {
         let id = if self.random.one_in(4) { self.random.etcd_session() } else { self.session(at)?.id };
-        Some(Command::Session(SessionCommand::Force { id, reason: Reason::from_log("stuck") }))
+        Some(Command::Session(SessionCommand::Force {
+            id,
+            reason: Reason::from_log("stuck"),
+            handover: self.handover(at),
+        }))
     }
 
     fn session(&self, at: usize) -> Option<SessionClaim> {

@@ -180,6 +180,7 @@ fn read_body(op: SessionOp, named: &Named<'_>) -> Result<SessionBody, BadAnswer>
             })
         }
         SessionOp::End => SessionBody::Ended(SessionEndedBody {
+            waits_for: Vec::new(),
             ended: true,
             already: named.flag("already"),
             revision: None,

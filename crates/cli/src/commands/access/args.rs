@@ -4,8 +4,8 @@ use crate::exit::{CODES, Exit, Failure};
 use crate::flags::AskArgs;
 use crate::output::{Form, Output};
 use clap::{Args, Subcommand, ValueEnum};
-use kunci_api::wire::{AccessCheckBody, ModeBody, RuleBody};
-use kunci_client::unstable::{AskedRight, LeasesOfCaller};
+use kunci_api::wire::{AccessCheckBody, ForceMode, ModeBody, RuleBody};
+use kunci_client::unstable::AskedRight;
 use std::path::PathBuf;
 
 const STORY: &str = "\
@@ -109,18 +109,23 @@ pub(super) struct PutCallerArgs {
 pub(super) struct RemoveCallerArgs {
     /// The caller's name.
     pub(super) caller: String,
-    /// Also end the caller's leases, which otherwise last until they are released or expire. If a cell is down, or a
+    /// Also end the caller's leases, which otherwise last until they are released or expire, and wait until their
+    /// locks have passed on. If a cell is down, or a
     /// lease is in the last phase of a move between cells, the command says what may remain, and exits with 3. The
     /// caller's counters, and its other Redis and etcd keys that are data, stay.
     #[arg(long)]
     end_leases: bool,
+    /// With --end-leases, pass the locks on at once. Use it only if the caller's programs are known to be dead.
+    #[arg(long, requires = "end_leases")]
+    now: bool,
     #[command(flatten)]
     pub(super) ask: AskArgs,
 }
 
 impl RemoveCallerArgs {
-    pub(super) fn leases(&self) -> LeasesOfCaller {
-        if self.end_leases { LeasesOfCaller::End } else { LeasesOfCaller::GoOn }
+    /// The mode of the first call, if the leases are to end.
+    pub(super) fn leases(&self) -> Option<ForceMode> {
+        self.end_leases.then(|| ForceMode::of(self.now, Some(0)))
     }
 }
 

@@ -1,6 +1,7 @@
 //! The commands about native sessions: begin, keep, and the three ways to end one.
 
 use crate::records::countdown::Countdown;
+use crate::records::handover::Handover;
 use crate::records::reply::Repeated;
 use crate::records::session::{
     BeginSession, KeptSession, SessionCommand, SessionEnding, SessionReply, TTL_MS_DEFAULT,
@@ -32,9 +33,10 @@ impl LockTable {
                 Err(SessionFault::Ended(SessionEnd::Released)) => return SessionReply::Ended(Repeated::Yes),
                 Err(fault) => return SessionReply::Fault(fault),
             },
-            SessionCommand::Force { id, reason } => {
+            SessionCommand::Force { id, reason, handover } => {
+                let until = self.session_end(*id).filter(|_| *handover == Handover::AfterHolder);
                 match self.native_session(*id).map(|(_, native)| &native.ending) {
-                    Some(None) => (*id, SessionEnding::Forced(reason.clone())),
+                    Some(None) => (*id, SessionEnding::Forced(reason.clone(), until)),
                     Some(Some(ending)) => return SessionReply::Fault(SessionFault::Ended(ending.name())),
                     None => return SessionReply::Fault(SessionFault::Unknown),
                 }

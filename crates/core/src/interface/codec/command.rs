@@ -8,6 +8,7 @@ use crate::records::command::{
     RequestIdFrom, SetPolicy, Transfer,
 };
 use crate::records::feature_level::FeatureLevel;
+use crate::records::handover::Handover;
 use crate::records::request_key::RequestKey;
 use crate::records::session::SessionClaim;
 use kunci_types::{RequestId, Wait};
@@ -43,6 +44,7 @@ const ACQUIRE_UNTIL_RELEASED: u8 = 25;
 /// The schedule of a job, which the acquire that starts it follows.
 const JOB_START: u8 = 26;
 const REMOVE_JOB: u8 = 27;
+const FORCE_AFTER_HOLDER: u8 = 28;
 
 pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
     write_prefixes(writer, command);
@@ -71,7 +73,7 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
             writer.attempt(abandon.attempt);
         }
         Command::ForceRelease(force) => {
-            writer.u8(FORCE_RELEASE);
+            writer.u8(if force.handover == Handover::Now { FORCE_RELEASE } else { FORCE_AFTER_HOLDER });
             writer.resource(&force.resource);
             writer.u64(force.token.get());
             writer.text(force.reason.as_str());
@@ -265,10 +267,11 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
             departure: reader.one_of("departure", &[Departure::Lost, Departure::Answered])?,
         }),
         ABANDON => Command::Abandon(Abandon { request: read_key(reader)?, attempt: reader.attempt()? }),
-        FORCE_RELEASE => Command::ForceRelease(ForceRelease {
+        tag @ (FORCE_RELEASE | FORCE_AFTER_HOLDER) => Command::ForceRelease(ForceRelease {
             resource: reader.resource()?,
             token: reader.token()?,
             reason: reader.reason()?,
+            handover: if tag == FORCE_RELEASE { Handover::Now } else { Handover::AfterHolder },
         }),
         TRANSFER => Command::Transfer(Transfer {
             resource: reader.resource()?,

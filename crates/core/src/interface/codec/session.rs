@@ -2,6 +2,7 @@
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::key_record::{read_session, write_session};
+use crate::records::handover::Handover;
 use crate::records::session::{BeginSession, SessionClaim, SessionCommand, SessionEnding};
 use crate::records::session_record::{NativeSession, SessionKind, SessionRecord};
 use kunci_types::{SecretHash, SessionEnd};
@@ -11,6 +12,10 @@ const KEEP: u8 = 1;
 const END: u8 = 2;
 const END_GUARDED: u8 = 3;
 const FORCE: u8 = 4;
+const FORCE_AFTER_HOLDER: u8 = 5;
+
+/// In a session's end, this tag and a time may come before the way in which it ended. It exists only from feature level 9.
+const CLOSED_UNTIL: u8 = 0x80;
 
 pub(super) fn write(writer: &mut ByteWriter, command: &SessionCommand) {
     match command {
@@ -28,8 +33,8 @@ pub(super) fn write(writer: &mut ByteWriter, command: &SessionCommand) {
             writer.u8(END_GUARDED);
             write_hash(writer, *guard);
         }
-        SessionCommand::Force { id, reason } => {
-            writer.tagged(FORCE, id.get());
+        SessionCommand::Force { id, reason, handover } => {
+            writer.tagged(if *handover == Handover::Now { FORCE } else { FORCE_AFTER_HOLDER }, id.get());
             writer.text(reason.as_str());
         }
     }
@@ -48,7 +53,11 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<SessionCommand, Decode
         KEEP => SessionCommand::Keep(read_claim(reader)?),
         END => SessionCommand::End(read_claim(reader)?),
         END_GUARDED => SessionCommand::EndGuarded(read_hash(reader)?),
-        FORCE => SessionCommand::Force { id: reader.session()?, reason: reader.reason()? },
+        tag @ (FORCE | FORCE_AFTER_HOLDER) => SessionCommand::Force {
+            id: reader.session()?,
+            reason: reader.reason()?,
+            handover: if tag == FORCE { Handover::Now } else { Handover::AfterHolder },
+        },
         found => return Err(DecodeError::Meaningless { what: "session command", found: found.into() }),
     })
 }
@@ -72,8 +81,12 @@ pub(crate) fn write_native_session(writer: &mut ByteWriter, session: &SessionRec
     writer.owner(&native.owner);
     writer.u32(native.lost);
     writer.option(native.ending.as_ref(), |writer, ending| {
+        if let SessionEnding::Forced(_, Some(until)) = ending {
+            writer.u8(CLOSED_UNTIL);
+            writer.time(*until);
+        }
         writer.u8(ending.name() as u8);
-        if let SessionEnding::Forced(reason) = ending {
+        if let SessionEnding::Forced(reason, _) = ending {
             writer.text(reason.as_str());
         }
     });
@@ -92,10 +105,11 @@ pub(crate) fn read_native_session(reader: &mut ByteReader<'_>) -> Result<Session
 }
 
 fn read_ending(reader: &mut ByteReader<'_>) -> Result<SessionEnding, DecodeError> {
+    let until = reader.take_tag(CLOSED_UNTIL).then(|| reader.time()).transpose()?;
     Ok(match reader.one_of("end of a session", &SessionEnd::ALL)? {
         SessionEnd::Released => SessionEnding::Released,
         SessionEnd::Expired => SessionEnding::Expired,
-        SessionEnd::Forced => SessionEnding::Forced(reader.reason()?),
+        SessionEnd::Forced => SessionEnding::Forced(reader.reason()?, until),
         SessionEnd::Exited => SessionEnding::Exited,
     })
 }

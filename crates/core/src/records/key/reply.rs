@@ -110,6 +110,8 @@ pub enum KeyRefusal {
     Importing,
     /// The key is another caller's, and this one has no right to force it.
     OthersKey(ResourceName),
+    /// An operator has forced the key, so it gets no later end.
+    Forced(ResourceName),
     /// One branch puts this name, and then puts or deletes it again.
     WrittenTwice(ResourceName),
     /// The transaction [is too large](super::Transaction::is_too_large).

@@ -94,7 +94,7 @@ impl LockTable {
                 (LeaseEnd::Expired, ResourceChange::Expired { token, is_at_hold_limit: false })
             }
             KeyEnding::Forced(reason) => {
-                (LeaseEnd::Forced, ResourceChange::Forced { token, reason: reason.clone() })
+                (LeaseEnd::Forced, ResourceChange::Forced { token, reason: reason.clone(), closed_ms: None })
             }
         };
         let held = Span { ms: PastTime(key.created_at).age_ms(self.now()), of: SpanOf::Lease(how) };

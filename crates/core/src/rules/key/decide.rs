@@ -151,6 +151,7 @@ impl View<'_> {
                     let Some(end) = self.end_of(put, before, caller, &mut endless)? else {
                         return Ok(KeyDecision::Unchanged(KeyReply::UnknownSession));
                     };
+                    let end = before.map_or(Ok(end), |key| self.end_unless_forced(key, end))?;
                     if end.is_tied_to_cell(&put.value) && !before.is_some_and(KeyRecord::is_tied_to_cell) {
                         self.check_cell_of_tied_key(&put.name)?;
                     }

@@ -26,7 +26,7 @@ impl LockTable {
             resource: terms.locks.first().clone(),
             owner: terms.owner.clone(),
             mode: terms.locks.mode(),
-            change: ResourceChange::Forced { token: lease.token, reason: reason.clone() },
+            change: ResourceChange::Forced { token: lease.token, reason: reason.clone(), closed_ms: None },
             span: None,
             requester: Requester::Request {
                 request: terms.request.clone(),

@@ -161,7 +161,9 @@ impl LockTable {
             SessionEnding::Released => LeaseEnding::Released(None),
             // Writes of a dead process may still be on their way, so the lock-delay applies after a guardian's end too.
             SessionEnding::Expired | SessionEnding::Exited => LeaseEnding::Expired,
-            SessionEnding::Forced(reason) => LeaseEnding::Forced(reason),
+            SessionEnding::Forced(reason, until) => {
+                LeaseEnding::Forced(reason, until.map(|until| until.min(lease.until)))
+            }
         };
         self.end_own_lease(effects, &lease, ending);
         self.hand_off(effects, &lease.terms.locks)

@@ -97,7 +97,9 @@ impl View<'_> {
     }
 
     fn extend<'r>(&self, session: &SessionRecord, own: TreeSession) -> TreeDecision<'r> {
-        if self.policy().check_key_hold(self.now().ms_since(session.began_at), own.ttl()).is_err() {
+        if session.countdown.is_last()
+            || self.policy().check_key_hold(self.now().ms_since(session.began_at), own.ttl()).is_err()
+        {
             return TreeDecision::Unchanged(TreeReply::Expired);
         }
         // It is never shortened: a late request of an abandoned connection may have a shorter timeout than the client counts on.

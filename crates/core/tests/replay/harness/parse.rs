@@ -7,7 +7,7 @@ use super::access::scope;
 use super::names::Names;
 use kunci_core::command::{
     Abandon, Acquire, Cancel, CloseResources, Command, Configure, Departure, Detach, Entry, ForceRelease,
-    LeaseLasts, OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal,
+    Handover, LeaseLasts, OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal,
     RequestIdFrom, SetPolicy, Transfer,
 };
 use kunci_core::{FeatureLevel, LockTable, RequestKey};
@@ -73,6 +73,7 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
             resource: resource(words[0]),
             token: token(words[1]),
             reason: Reason::parse(words[2]).expect("a reason"),
+            handover: handover(words),
         }),
         "access" => Command::ChangeAccess(super::access::change(words)),
         "zk" => Command::Keys(super::tree::request(words)),
@@ -269,4 +270,9 @@ fn set_policy(words: &[&str], table: &LockTable) -> SetPolicy {
 fn configure(words: &[&str], table: &LockTable) -> Configure {
     let (policy, access) = words.split_at(words.iter().position(|word| *word == "access").expect("access"));
     Configure { policy: set_policy(policy, table), access: super::access::change(&access[1..]) }
+}
+
+/// When the lock of a `force` or a `force-end` passes on.
+pub(crate) fn handover(words: &[&str]) -> Handover {
+    if words.contains(&"after-holder") { Handover::AfterHolder } else { Handover::Now }
 }

@@ -32,6 +32,13 @@ pub(crate) fn read(table: &LockTable, reading: &str) -> String {
                 .collect()
         }
         ["jobs", at] => super::jobs::all(table, at),
+        ["forced", name] => {
+            let forced = view.forced_holders(&resource(name));
+            forced
+                .iter()
+                .map(|one| format!("{} token={} left={}", one.owner, one.token, one.remaining_ms))
+                .collect()
+        }
         ["closures"] => view.closures().iter().map(closure).collect(),
         ["may", who, right, about] => vec![super::access::may(table, who, right, about)],
         ["sessions"] => super::sessions::all(table),

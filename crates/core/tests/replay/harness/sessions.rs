@@ -27,7 +27,11 @@ pub(crate) fn command(verb: &str, words: &[&str]) -> SessionCommand {
         "keep" => SessionCommand::Keep(claim(words[0], words)),
         "end" => SessionCommand::End(claim(words[0], words)),
         "exited" => SessionCommand::EndGuarded(hash(words[0])),
-        _ => SessionCommand::Force { id: id(words[0]), reason: Reason::parse(words[1]).expect("a reason") },
+        _ => SessionCommand::Force {
+            id: id(words[0]),
+            reason: Reason::parse(words[1]).expect("a reason"),
+            handover: super::parse::handover(words),
+        },
     }
 }
 

@@ -289,7 +289,9 @@ fn show_change(change: &ResourceChange, revision: Revision) -> String {
         ResourceChange::Expired { token, is_at_hold_limit } => {
             format!("expired token={token}{}", if *is_at_hold_limit { " at the hold limit" } else { "" })
         }
-        ResourceChange::Forced { token, reason } => format!("forced token={token} reason={reason}"),
+        ResourceChange::Forced { token, reason, closed_ms } => {
+            format!("forced token={token} reason={reason}{}", field("closed", *closed_ms))
+        }
         ResourceChange::Abandoned { token } => format!("abandoned token={token}"),
         ResourceChange::TimedOut => "timed out".to_owned(),
         ResourceChange::Cancelled => "cancelled".to_owned(),

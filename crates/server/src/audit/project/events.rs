@@ -125,7 +125,10 @@ fn details(line: &mut AuditLine<'_>, change: &ResourceChange, mode: LockMode) {
             line.text_if("reason", change.run_outcome().map(RunOutcome::as_str));
         }
         ResourceChange::Expired { is_at_hold_limit: true, .. } => line.text("reason", REASON_HOLD_LIMIT),
-        ResourceChange::Forced { reason, .. } => line.text("reason", reason.as_str()),
+        ResourceChange::Forced { reason, closed_ms, .. } => {
+            line.number_if("closedMs", *closed_ms);
+            line.text("reason", reason.as_str());
+        }
         ResourceChange::Transferred { to, .. } => line.text("to", to.as_str()),
         _ => {}
     }

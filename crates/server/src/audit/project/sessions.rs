@@ -25,7 +25,7 @@ impl EntryContext<'_> {
             from(line, origin);
             line.session(Some(*id));
             line.number("ttlMs", ttl.as_ms());
-            if let Some(SessionEnding::Forced(reason)) = ending {
+            if let Some(SessionEnding::Forced(reason, _)) = ending {
                 line.text("reason", reason.as_str());
             }
         });

@@ -27,7 +27,11 @@ fn acquire_in(session: u8, resource: &str, number: u64) -> Command {
 }
 
 fn force(number: u8) -> Command {
-    Command::Session(SessionCommand::Force { id: claim(number).id, reason: Reason::from_log("stuck") })
+    Command::Session(SessionCommand::Force {
+        id: claim(number).id,
+        reason: Reason::from_log("stuck"),
+        handover: kunci_core::command::Handover::Now,
+    })
 }
 
 /// Applies commands that come from [`OTHER`].

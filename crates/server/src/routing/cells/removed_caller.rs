@@ -2,9 +2,10 @@
 
 use super::call::{CellAnswer, CellCall, cells_in};
 use super::merge::agree_on_owners;
-use crate::service::{MOVE_WAIT_MAX, leases_remain};
+use crate::service::{AWAITED_NAMED_MAX, MOVE_WAIT_MAX, leases_remain};
 use axum::response::Response;
 use futures::future::join_all;
+use http::StatusCode;
 use kunci_api::wire::{Code, REASON_LEASES_REMAIN};
 use kunci_core::cell::CellNumber;
 use kunci_process::now;
@@ -24,7 +25,14 @@ pub(super) async fn end_leases(call: &CellCall) -> Response {
         let answers = others.iter().map(|cell| async move { asked.read(cell, asked.at(cell).await).await });
         let mut answers: Vec<_> = [root].into_iter().chain(join_all(answers).await).collect();
         if answers.iter().all(CellAnswer::is_success) && agree_on_owners(&answers) {
-            return answers.swap_remove(0).into_response();
+            let awaited: Vec<_> =
+                answers.iter_mut().flat_map(|answer| answer.take_list("waitsFor")).collect();
+            let mut answer = answers.swap_remove(0);
+            if !awaited.is_empty() {
+                answer.parts.status = StatusCode::ACCEPTED;
+                answer.json["waitsFor"] = awaited.into_iter().take(AWAITED_NAMED_MAX).collect();
+            }
+            return answer.into_response();
         }
         let is_down = answers.iter().any(|answer| answer.parts.status.is_server_error());
         if is_down || now() >= *until.get_or_insert_with(|| now() + MOVE_WAIT_MAX) {

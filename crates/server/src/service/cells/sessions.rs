@@ -3,12 +3,14 @@
 use crate::service::{CallSource, EndedLease, Service, leases_remain, refusal};
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
-use kunci_api::wire::{Code, Problem, Proof, RenewBody, Renewed, lease_id_text};
+use kunci_api::wire::{Code, ForceMode, Forced, Problem, Proof, RenewBody, Renewed, lease_id_text};
 use kunci_core::cell::{CellNumber, MigrationCommand, Misplaced, MovedLease};
+use kunci_core::command::Handover;
 use kunci_core::session::KeptSession;
+use kunci_core::view::ForcedView;
 use kunci_core::{DUE_PER_ENTRY_MAX, LockTable};
 use kunci_process::{now, spawn, timeout, timeout_at};
-use kunci_types::{FencingToken, Reason, ResourceName, Ttl};
+use kunci_types::{FencingToken, Owner, Reason, ResourceName, Ttl};
 use serde::de::IgnoredAny;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -31,6 +33,8 @@ type RenewalAnswer = Result<RenewBody, Box<Problem>>;
 struct ReleaseProgress {
     remaining: BTreeMap<FencingToken, ResourceName>,
     last_failure: Option<String>,
+    /// The forced ones whose locks haven't passed on.
+    awaited: Vec<ForcedView>,
 }
 
 impl Service {
@@ -158,34 +162,36 @@ impl Service {
         }
     }
 
-    /// Releases the moved leases of sessions that have ended; by force if there is a reason.
+    /// Releases the moved leases of sessions that have ended; by force if there is a reason. Returns the forced ones
+    /// whose locks haven't passed on.
     ///
     /// # Errors
     /// When some aren't known to have ended. The sessions no longer list them, so only this error names them.
     pub(in crate::service) async fn end_moved_leases(
         &self,
         mut leases: Vec<MovedLease>,
-        reason: Option<Reason>,
+        force: Option<(Reason, Handover)>,
         from: &CallSource,
-    ) -> Result<(), Box<Problem>> {
+    ) -> Result<Vec<ForcedView>, Box<Problem>> {
         leases.retain(|lease| !self.moved_leases.take_end(lease));
         if leases.is_empty() {
-            return Ok(());
+            return Ok(Vec::new());
         }
         let remaining = leases.iter().map(|lease| (lease.token, lease.resource.clone())).collect();
-        let (sender, progress) = watch::channel(ReleaseProgress { remaining, last_failure: None });
+        let (sender, progress) =
+            watch::channel(ReleaseProgress { remaining, last_failure: None, awaited: Vec::new() });
         let (service, from) = (self.clone(), from.clone());
         let ending = spawn(timeout(RELEASES_FOR, async move {
             let mut cells = Vec::new();
             for leases in service.by_cell(leases).into_values() {
-                cells.push(service.end_in_one_cell(leases, reason.as_ref(), &from, &sender));
+                cells.push(service.end_in_one_cell(leases, force.as_ref(), &from, &sender));
             }
             join_all(cells).await;
         }));
         drop(timeout(RELEASED_WITHIN, ending).await);
-        let ReleaseProgress { remaining, last_failure } = &*progress.borrow();
+        let ReleaseProgress { remaining, last_failure, awaited } = &*progress.borrow();
         if remaining.is_empty() {
-            return Ok(());
+            return Ok(awaited.clone());
         }
         Err(leases_remain(format!(
             "the session has ended, but its moved leases may remain: {}; {}; the session no longer renews them, so they end \
@@ -199,14 +205,17 @@ impl Service {
     async fn end_in_one_cell(
         &self,
         leases: Vec<MovedLease>,
-        reason: Option<&Reason>,
+        force: Option<&(Reason, Handover)>,
         from: &CallSource,
         progress: &watch::Sender<ReleaseProgress>,
     ) {
         let ending = stream::iter(leases).for_each_concurrent(RELEASES_AT_ONCE, |lease| async move {
-            let ended = self.end_moved(&lease, reason, from).await;
+            let ended = self.end_moved(&lease, force, from).await;
             progress.send_modify(|progress| match ended {
-                Ok(()) => drop(progress.remaining.remove(&lease.token)),
+                Ok(awaited) => {
+                    progress.remaining.remove(&lease.token);
+                    progress.awaited.extend(awaited);
+                }
                 Err(problem) => progress.last_failure = Some(problem.detail),
             });
         });
@@ -216,18 +225,24 @@ impl Service {
     async fn end_moved(
         &self,
         lease: &MovedLease,
-        reason: Option<&Reason>,
+        force: Option<&(Reason, Handover)>,
         from: &CallSource,
-    ) -> Result<(), Box<Problem>> {
-        let (verb, body) = match reason {
-            Some(reason) => {
-                ("force-release", json!({ "fencingToken": lease.token.get(), "reason": reason.as_str() }))
-            }
-            None => ("release", json!({ "leaseId": lease_id_text(&lease.lease_id) })),
-        };
-        match self.relay::<IgnoredAny>(&lease.resource, verb, body, from).await {
+    ) -> Result<Option<ForcedView>, Box<Problem>> {
+        let MovedLease { resource, token, .. } = lease;
+        if let Some((reason, handover)) = force {
+            let forced = Forced { token: *token, reason: reason.clone() };
+            let mode = ForceMode::of(*handover == Handover::Now, Some(0));
+            return Ok(self.force_moved(resource, &forced, mode, from).await?.map(|awaited| ForcedView {
+                resource: resource.clone(),
+                owner: Owner::from_log(&awaited.holder),
+                token: *token,
+                remaining_ms: awaited.remaining_ms,
+            }));
+        }
+        let body = json!({ "leaseId": lease_id_text(&lease.lease_id) });
+        match self.relay::<IgnoredAny>(resource, "release", body, from).await {
             Err(problem) if !is_gone(&problem) => Err(problem),
-            Ok(_) | Err(_) => Ok(()),
+            Ok(_) | Err(_) => Ok(None),
         }
     }
 }

@@ -59,7 +59,8 @@ async fn readers_share_one_epoch_and_none_passes_a_waiting_writer() {
     assert_eq!(renewed.body["queueLength"], 1);
     shows_metric(&node, r#"kunci_leases_by_mode{mode="shared"} 2"#).await;
 
-    let forced = node.post("/locks/r/force-release", json!({"fencingToken": 2, "reason": "stuck"})).await;
+    let forced =
+        node.post("/locks/r/force-release", json!({"fencingToken": 2, "reason": "stuck", "now": true})).await;
     assert_eq!(forced.body["holder"], "b");
     assert_eq!(node.release("r", &first).await.status, 200);
     has(&writer.reply().await.body, &json!({"acquired": true, "mode": null, "fenceEpoch": null}));

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from .._clock import SECOND
 from .._errors import KunciError
 from .._options import Closing, Recipient
-from .._state import OWN_LOSSES, Loss
+from .._state import AWAITS_RELEASE, Loss
 from .._transferred import Transferred
 from .lease import Lease
 from .release import release, release_as_done
@@ -29,8 +29,8 @@ def give_back(
         lease.keeper.renounce(lease, Loss.RELEASED)
     loss = lease.loss()
     is_awaited = lease.engine.stopping is None and loss is None
-    # After the client's own deadline, a release spares others the wait for the server's.
-    if lease.engine.stopping is None and (loss is None or loss in OWN_LOSSES):
+    # After its own deadline or a forced end, a release spares others the wait for the server's.
+    if lease.engine.stopping is None and (loss is None or loss in AWAITS_RELEASE):
         chore = (
             release_as_done(lease)
             if closing == "done"

@@ -34,9 +34,10 @@ impl ScenarioChecker<'_> {
                     .sessions
                     .pop()
                     .context("the client has begun no session")?;
-                self.nodes.operator.run(&format!("sessions end {id} --reason conformance")).await?;
+                self.nodes.operator.run(&format!("sessions end {id} --now --reason conformance")).await?;
             }
             ["operator", "ends", resource] => operator.force_release(resource).await?,
+            ["operator", "forces", resource] => operator.begin_force_release(resource).await?,
             ["operator", "closes", resource] => {
                 drop(operator.run(&format!("close {resource} --reason conformance")).await?);
             }

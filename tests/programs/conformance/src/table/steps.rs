@@ -168,7 +168,7 @@ impl HolderTrial<'_> {
     async fn force_release_of(&self, name: &str) -> anyhow::Result<()> {
         let (program, operator) = (self.program(name)?, &self.nodes.operator);
         let (key, token) = (encoded_key(&program.fields), program.reports.token.context("it has no token")?);
-        match operator.run(&format!("force-release {key} --token {token} --reason conformance")).await {
+        match operator.run(&format!("force-release {key} --now --token {token} --reason conformance")).await {
             Err(error) if operator.status(&key).await?["fencingToken"] == token => Err(error),
             _ => Ok(()),
         }

@@ -102,7 +102,7 @@ def test_a_forced_release_wakes_the_next_waiter(node, kazoo, curator, path):
     held, stat = client.create(f"{path}/lock-", ephemeral=True, sequence=True, makepath=True, include_data=True)
     waiter.tell(f"acquire {path}")
     until("Curator queues", lambda: len(client.get_children(path)) == 2)
-    node.command("force-release", held[1:], "--token", str(stat.czxid), "--reason", "stuck")
+    node.command("force-release", held[1:], "--token", str(stat.czxid), "--reason", "stuck", "--now")
     assert int(waiter.answer()) > stat.czxid
 
 

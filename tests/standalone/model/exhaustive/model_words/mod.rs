@@ -3,8 +3,8 @@
 use super::{Action, Bound, Fixture, STEP_MS, TTL_MS, WAIT_MS};
 use kunci_core::RequestKey;
 use kunci_core::command::{
-    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, Entry, ForceRelease, LeaseLasts,
-    OpenResources, Proof, Release, Renew, Renewal, RequestIdFrom, Transfer,
+    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, Entry, ForceRelease, Handover,
+    LeaseLasts, OpenResources, Proof, Release, Renew, Renewal, RequestIdFrom, Transfer,
 };
 use kunci_types::{
     Attempt, Caller, CloseFor, ClosureId, FencingToken, LeaseId, LockDelay, LockSet, Owner, Reason,
@@ -56,7 +56,15 @@ impl Bound {
                 let token =
                     FencingToken::presented(fixture.memory.requests[request].lease.unwrap().token).unwrap();
                 let (resource, reason) = (self.named(request), Reason::from_log("why"));
-                (now, Some(Command::ForceRelease(ForceRelease { resource, token, reason })))
+                (
+                    now,
+                    Some(Command::ForceRelease(ForceRelease {
+                        resource,
+                        token,
+                        reason,
+                        handover: Handover::Now,
+                    })),
+                )
             }
             Action::TakeOver => (now, Some(Command::TakeOver)),
             Action::StepAndTakeOver => (later, Some(Command::TakeOver)),

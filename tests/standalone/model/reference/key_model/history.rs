@@ -4,8 +4,8 @@
 
 use super::KeyModel;
 use kunci_core::command::{
-    Acquire, AskKeys, CloseResources, Command, Entry, ForceRelease, LeaseLasts, OpenResources, Provenance,
-    RequestIdFrom, SetPolicy,
+    Acquire, AskKeys, CloseResources, Command, Entry, ForceRelease, Handover, LeaseLasts, OpenResources,
+    Provenance, RequestIdFrom, SetPolicy,
 };
 use kunci_core::key::{
     Compare, Compared, KeyLife, KeyOperation, KeyOrder, KeyRange, KeyRequest, KeySelection, Put, Relation,
@@ -84,7 +84,12 @@ impl EntryDraw<'_> {
                 let resource = self.name();
                 let token = self.model.names.get(&resource).map_or(1, |key| key.token);
                 let token = Revision::new(token).unwrap().token();
-                return Command::ForceRelease(ForceRelease { resource, token, reason });
+                return Command::ForceRelease(ForceRelease {
+                    resource,
+                    token,
+                    reason,
+                    handover: Handover::Now,
+                });
             }
             34 => return Command::Close(CloseResources { id, scope, reason, close_for: None }),
             35 | 36 => return Command::Open(OpenResources::Closure { id, scope }),

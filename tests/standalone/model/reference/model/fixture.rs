@@ -3,7 +3,7 @@
 use super::history::{Asked, Shown, Step, Whose, name, policy};
 use super::{Lease, Reference, fence};
 use kunci_core::command::{
-    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, ForceRelease, LeaseLasts,
+    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, ForceRelease, Handover, LeaseLasts,
     OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom,
     SetPolicy, Transfer,
 };
@@ -56,10 +56,11 @@ impl Fixture {
                 let (request, attempt) = self.call(self.request(whose, reference), back);
                 Command::Abandon(Abandon { request, attempt })
             }
-            Step::Force(shown) => Command::ForceRelease(ForceRelease {
+            Step::Force(shown, waits) => Command::ForceRelease(ForceRelease {
                 resource: shown.resource(reference),
                 token: fence(shown.lease(reference).map_or(1, |lease| lease.token)),
                 reason: Reason::from_log("why"),
+                handover: if waits && reference.level >= 9 { Handover::AfterHolder } else { Handover::Now },
             }),
             Step::Transfer { shown, to, ttl } => Command::Transfer(self.transfer(shown, to, ttl, reference)),
             Step::TransferAgain { change } => Command::Transfer(self.transfer_again(change, reference)),

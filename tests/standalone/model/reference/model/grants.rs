@@ -132,7 +132,9 @@ impl Reference {
         let (how, delay) = match change {
             ResourceChange::Released { closed_ms, .. } => (LeaseEnd::Released, closed_ms.unwrap_or(0)),
             ResourceChange::Expired { .. } => (LeaseEnd::Expired, lease.terms.delay),
-            ResourceChange::Forced { .. } => (LeaseEnd::Forced, lease.terms.delay),
+            ResourceChange::Forced { closed_ms, .. } => {
+                (LeaseEnd::Forced, closed_ms.unwrap_or(lease.terms.delay))
+            }
             ResourceChange::Abandoned { .. } => (LeaseEnd::Abandoned, 0),
             ResourceChange::Transferred { .. } => (LeaseEnd::Transferred, 0),
             other => panic!("{other:?} ends no lease"),
@@ -144,7 +146,14 @@ impl Reference {
         if delay > 0 {
             self.reach_if(lease.terms.locks.is_several(), Path::DelayOfSeveral);
             let by_release = how == LeaseEnd::Released;
-            self.delays.push(Delay { lease: lease.clone(), until: self.now + delay, by_release });
+            let waits = matches!(change, ResourceChange::Forced { closed_ms: Some(_), .. });
+            let works_until = if waits { lease.until } else { 0 };
+            self.delays.push(Delay {
+                lease: lease.clone(),
+                until: self.now + delay,
+                by_release,
+                works_until,
+            });
         }
         if how != LeaseEnd::Transferred {
             self.hand_on(lease.terms.locks.resources(), Path::AfterLease);

@@ -13,18 +13,45 @@ pub(crate) enum Step {
     Acquire(Whose, Asked),
     Renew(Vec<(Shown, Option<u64>)>),
     Release(Shown, Option<u64>),
-    Cancel { whose: Whose, resource: usize },
-    Detach { whose: Whose, back: u64, is_answered: bool },
-    Abandon { whose: Whose, back: u64 },
-    Force(Shown),
-    Transfer { shown: Shown, to: usize, ttl: Option<u64> },
-    TransferAgain { change: usize },
-    Close { which: usize, ms: Option<u64> },
-    Open { which: usize },
+    Cancel {
+        whose: Whose,
+        resource: usize,
+    },
+    Detach {
+        whose: Whose,
+        back: u64,
+        is_answered: bool,
+    },
+    Abandon {
+        whose: Whose,
+        back: u64,
+    },
+    /// With `true` it waits for the holder, where the feature level allows that.
+    Force(Shown, bool),
+    Transfer {
+        shown: Shown,
+        to: usize,
+        ttl: Option<u64>,
+    },
+    TransferAgain {
+        change: usize,
+    },
+    Close {
+        which: usize,
+        ms: Option<u64>,
+    },
+    Open {
+        which: usize,
+    },
     OpenResource(usize),
     TakeOver,
-    Policy { preset: usize, stale: bool },
-    Raise { by: u64 },
+    Policy {
+        preset: usize,
+        stale: bool,
+    },
+    Raise {
+        by: u64,
+    },
     Level(u32),
 }
 
@@ -147,7 +174,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Step> {
         4 => (whose(), 0..24_usize).prop_map(|(whose, resource)| Step::Cancel { whose, resource }),
         6 => (whose(), back(), rarely(2)).prop_map(|(whose, back, is_answered)| Step::Detach { whose, back, is_answered }),
         3 => (whose(), back()).prop_map(|(whose, back)| Step::Abandon { whose, back }),
-        2 => shown().prop_map(Step::Force),
+        3 => (shown(), proptest::bool::weighted(0.6)).prop_map(|(shown, waits)| Step::Force(shown, waits)),
         5 => (shown(), 0..4_usize, ttl()).prop_map(|(shown, to, ttl)| Step::Transfer { shown, to, ttl }),
         3 => (0..10_usize).prop_map(|change| Step::TransferAgain { change }),
         3 => (0..5_usize, closure).prop_map(|(which, ms)| Step::Close { which, ms }),

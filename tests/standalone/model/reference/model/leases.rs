@@ -1,15 +1,15 @@
 //! The commands about a current lease in the reference model.
 
 use super::paths::Path;
-use super::{Arguments, Lease, Record, Reference, State, Terms, fence};
+use super::{Arguments, Delay, Lease, Record, Reference, State, Terms, fence};
 use kunci_core::RequestKey;
-use kunci_core::command::{Abandon, ForceRelease, Proof, Release, Renewal, Transfer};
-use kunci_core::event::ResourceChange;
+use kunci_core::command::{Abandon, ForceRelease, Handover, Proof, Release, Renewal, Transfer};
+use kunci_core::event::{EventKind, ResourceChange};
 use kunci_core::reply::{
     AbandonReply, AcquireRefusal, ForceReleaseReply, Grant, HoldLimit, LeaseEnd, NotHolder, Obstacle,
     ReleaseReply, RenewReply, Repeated, TransferReply,
 };
-use kunci_types::{RequestId, ResourceName, Ttl};
+use kunci_types::{RequestId, ResourceName, ResourceScope, Ttl};
 
 impl Reference {
     /// The index in `leases` of the lease that `proof` identifies.
@@ -17,13 +17,8 @@ impl Reference {
         if matches!(proof, Proof::OwnerToken { .. }) && !self.policy.owner_token_proof {
             return Err(NotHolder::ProofNotAllowed);
         }
-        let proven = |lease: &Lease| match proof {
-            Proof::LeaseId(id) => lease.terms.id == *id,
-            Proof::OwnerToken { caller, owner, token } => {
-                lease.terms.caller == *caller && lease.terms.owner == *owner && lease.token == token.get()
-            }
-        };
-        let current = self.leases.iter().position(|lease| lease.terms.is_on(resource) && proven(lease));
+        let current =
+            self.leases.iter().position(|lease| lease.terms.is_on(resource) && proves(proof, lease));
         current.ok_or_else(|| {
             self.records
                 .iter()
@@ -37,8 +32,37 @@ impl Reference {
                     }
                     _ => None,
                 })
+                .or(self.awaited(resource, proof).map(|_| LeaseEnd::Forced))
                 .map_or(NotHolder::UnknownLease, NotHolder::Ended)
         })
+    }
+
+    /// The forced lease with this proof, if its holder may still work.
+    fn awaited(&self, resource: &ResourceName, proof: &Proof) -> Option<Lease> {
+        let mut awaited = self.delays_of(resource).filter(|delay| delay.works_until > self.now);
+        awaited.find(|delay| proves(proof, &delay.lease)).map(|delay| delay.lease.clone())
+    }
+
+    /// Leaves only the lock-delay of a forced lease, from now on.
+    fn stop_awaiting(&mut self, lease: &Lease) {
+        self.delays.retain(|delay| delay.lease.token != lease.token);
+        if lease.terms.delay > 0 {
+            let until = self.now + lease.terms.delay;
+            self.delays.push(Delay { lease: lease.clone(), until, by_release: false, works_until: 0 });
+        }
+        self.hand_on(lease.terms.locks.resources(), Path::AfterLease);
+    }
+
+    fn let_go(&mut self, release: &Release) {
+        let Some(lease) = self.awaited(&release.resource, &release.proof) else { return };
+        self.reach(Path::ForcedLetsGo);
+        for resource in lease.terms.locks.resources().iter().filter(|_| lease.terms.delay == 0) {
+            self.happened_kind(EventKind::Opened {
+                scope: ResourceScope::Resource(resource.clone()),
+                id: None,
+            });
+        }
+        self.stop_awaiting(&lease);
     }
 
     pub(super) fn hold_limit(&self, lease: &Lease) -> u64 {
@@ -84,6 +108,10 @@ impl Reference {
         let lease = match self.prove(&release.resource, &release.proof) {
             Ok(at) => self.leases[at].clone(),
             Err(NotHolder::Ended(LeaseEnd::Released)) => return ReleaseReply::Released(Repeated::Yes),
+            Err(why @ NotHolder::Ended(LeaseEnd::Forced)) => {
+                self.let_go(release);
+                return ReleaseReply::NotHolder(why);
+            }
             Err(why) => return ReleaseReply::NotHolder(why),
         };
         self.reach_if(*lease.terms.locks.first() != release.resource, Path::SeveralByLaterResource);
@@ -109,10 +137,28 @@ impl Reference {
     }
 
     pub(super) fn force(&mut self, force: &ForceRelease) -> ForceReleaseReply {
+        let forced = |closed_ms| ResourceChange::Forced {
+            token: force.token,
+            reason: force.reason.clone(),
+            closed_ms,
+        };
+        let waits = force.handover == Handover::AfterHolder;
+        let delay =
+            self.delays_of(&force.resource).find(|delay| delay.lease.token == force.token.get()).cloned();
+        if let Some(Delay { lease, .. }) =
+            delay.filter(|delay| !delay.by_release && (waits || delay.works_until > self.now))
+        {
+            if !waits {
+                self.happened(&lease.terms, &forced(None), None);
+                self.stop_awaiting(&lease);
+            }
+            return ForceReleaseReply::Forced { owner: lease.terms.owner };
+        }
         let Some(held_by) = self.held_by(&force.resource) else { return ForceReleaseReply::NotHeld };
         let lease = self.leases_of(&force.resource).find(|lease| lease.token == force.token.get()).cloned();
         let Some(lease) = lease else { return ForceReleaseReply::OtherToken { held_by } };
-        self.end(&lease, &ResourceChange::Forced { token: force.token, reason: force.reason.clone() });
+        self.reach_if(waits, Path::ForcedWaits);
+        self.end(&lease, &forced(waits.then(|| lease.until - self.now + lease.terms.delay)));
         ForceReleaseReply::Forced { owner: lease.terms.owner }
     }
 
@@ -190,6 +236,15 @@ impl Reference {
             unseen: None,
             graced,
         }))
+    }
+}
+
+fn proves(proof: &Proof, lease: &Lease) -> bool {
+    match proof {
+        Proof::LeaseId(id) => lease.terms.id == *id,
+        Proof::OwnerToken { caller, owner, token } => {
+            lease.terms.caller == *caller && lease.terms.owner == *owner && lease.token == token.get()
+        }
     }
 }
 

@@ -94,6 +94,8 @@ struct Delay {
     lease: Lease,
     until: u64,
     by_release: bool,
+    /// Until when the holder of a forced lease may work, unless it has let go.
+    works_until: u64,
 }
 
 #[derive(Clone)]

@@ -32,7 +32,7 @@ paths! {
 
     StaysClosed, HeldLongEnough, CloseOutOfPolicy, ClosedCountsAsLease, ClosureReplaced, ClosureIdTaken,
 
-    RenewedUnderOtherLimit,
+    RenewedUnderOtherLimit, ForcedWaits, ForcedLetsGo,
 }
 
 impl Reference {

@@ -2,7 +2,7 @@
 
 use super::{InjectedBug, as_drawn};
 use kunci_core::LockTable;
-use kunci_core::command::{Acquire, Command, Entry, ForceRelease, Proof};
+use kunci_core::command::{Acquire, Command, Entry, ForceRelease, Handover, Proof};
 use kunci_core::reply::{AcquireRefusal, AcquireReply, AppliedEntry, Obstacle, Repeated, Reply};
 use kunci_process::Process;
 use kunci_replica::injected::{Injected, inject};
@@ -157,7 +157,7 @@ impl Injected for LeaseTakenAway {
             return table.apply(entry);
         };
         let Ok(reason) = Reason::parse("injected") else { return table.apply(entry) };
-        let force = ForceRelease { resource, token: current.token, reason };
+        let force = ForceRelease { resource, token: current.token, reason, handover: Handover::Now };
         let first = table.apply(&Entry::new(entry.now, vec![Command::ForceRelease(force)]));
         let mut applied = table.apply(entry);
         applied.events.splice(0..0, first.events);

@@ -50,6 +50,13 @@ pub(super) static ALL: &[InjectedBug] = &[
         begin: || inject(Bug::LossNotCounted),
     },
     InjectedBug {
+        name: "forced_passes_early",
+        what: "a forced lock passes on before the deadline of a holder that hasn't let go",
+        breaks: &["forced_hand_over", "one_believes"],
+        aim: with_few_faults,
+        begin: || inject(Bug::ForcedPassesEarly),
+    },
+    InjectedBug {
         name: "release_skipped",
         what: "some releases in a session are answered, but not carried out",
         breaks: &["session_leaks"],

@@ -130,8 +130,16 @@ impl<'a> ReplayedResource<'a> {
             }
             ResourceChange::Expired { token, .. } | ResourceChange::Forced { token, .. } => {
                 self.leases.remove(&token.get());
+                let closed_ms = if let ResourceChange::Forced { closed_ms, .. } = event.change {
+                    closed_ms
+                } else {
+                    None
+                };
                 // A Redis or etcd key has no request, and leaves no lock-delay.
-                let delay = event.request.is_some().then_some((event.mode, event.at_ms + LOCK_DELAY_MS_MAX));
+                let delay = event
+                    .request
+                    .is_some()
+                    .then_some((event.mode, event.at_ms + closed_ms.unwrap_or(LOCK_DELAY_MS_MAX)));
                 self.lock_delays.extend(delay);
             }
             ResourceChange::Abandoned { token } | ResourceChange::Transferred { token, .. } => {

@@ -11,7 +11,7 @@ use kunci_types::ResourceName;
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 
-/// Compares beliefs with the log. Removes those in leases that an operator has ended, since others may rightly hold these locks.
+/// Compares beliefs with the log. Removes those in leases that an operator has ended without waiting for the holder, since others may rightly hold these locks.
 pub(crate) fn check_against_log(sim: &Simulation, seen: &mut Vec<Belief>) {
     seen.retain(|belief| {
         let end_in = |cluster: &Simulation| cluster.watched().sessions.end_of(belief.grant_token);
@@ -24,7 +24,7 @@ pub(crate) fn check_against_log(sim: &Simulation, seen: &mut Vec<Belief>) {
                 format!("the lease of {belief:?} has ended {:?} ago", end.at.elapsed())
             });
         }
-        !end.is_forced || belief.had_lost
+        !end.is_forced || end.is_awaited || belief.had_lost
     });
 }
 

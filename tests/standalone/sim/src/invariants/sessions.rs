@@ -58,6 +58,8 @@ pub(super) struct LeaseEnd {
     pub(super) at: Instant,
     /// Whether an operator ended the lease or its session.
     pub(super) is_forced: bool,
+    /// Whether its lock stays closed for its holder all the same.
+    pub(super) is_awaited: bool,
 }
 
 /// One result of an entry.
@@ -144,7 +146,7 @@ impl SessionLedger {
         sim.counts().add_path(RarePath::WaiterOfEndedSession, waiters as u64);
         let path = match ending {
             SessionEnding::Released => RarePath::SessionReleased,
-            SessionEnding::Forced(_) => RarePath::SessionForced,
+            SessionEnding::Forced(..) => RarePath::SessionForced,
             SessionEnding::Expired => {
                 let until_ms = session.until_ms(session.take_over_ms, sim.plan().constants.failover_grace_ms);
                 if now_ms < until_ms {
@@ -188,7 +190,8 @@ impl SessionLedger {
             }
             (_, Some(token)) => {
                 let is_forced = matches!(change, ResourceChange::Forced { .. });
-                self.lease_ends.insert(token.get(), LeaseEnd { at: Instant::now(), is_forced });
+                let is_awaited = matches!(change, ResourceChange::Forced { closed_ms: Some(_), .. });
+                self.lease_ends.insert(token.get(), LeaseEnd { at: Instant::now(), is_forced, is_awaited });
                 let is_early = matches!(change, ResourceChange::Expired { .. })
                     && span.is_some_and(|held| held.ms < HOLD_MS_MIN);
                 if let Some(id) = session.filter(|id| is_early && self.open.contains_key(id)) {

@@ -77,6 +77,11 @@ impl LockTable {
                 self.put_holding(&own.with(until, HoldingKind::Lease(lease)));
             }
             Some((HoldingKind::Lease(_) | HoldingKind::StaysClosed, _)) => {}
+            // It was forced here, and its holder may have renewed it at the other side.
+            Some((HoldingKind::LockDelay, own)) if self.awaits_holder(&own) => {
+                let end = self.end_of_holding(&theirs.with(until, theirs.kind));
+                self.put_holding(&own.with(own.until.max(end.plus_ms(terms.lock_delay.as_ms())), own.kind));
+            }
             Some((HoldingKind::LockDelay, _)) | None => {
                 self.merge_lease(effects, &theirs.with(until, HoldingKind::Lease(lease)));
             }
@@ -158,7 +163,7 @@ impl LockTable {
             }
             Rival::Holding(own) => {
                 if own.lease().is_some() {
-                    self.end_lease(effects, &own, LeaseEnding::Forced(&reason));
+                    self.end_lease(effects, &own, LeaseEnding::Forced(&reason, None));
                 }
                 if self.store.holding(own.terms.locks.first(), token).is_some() {
                     self.store.set_holding(&own.terms.locks, token, None);
@@ -172,7 +177,8 @@ impl LockTable {
     /// Records the end of a lease that was never current here, so that its holder can learn the reason.
     fn note_forced(&mut self, effects: &mut Effects, theirs: &Holding) {
         let Holding { terms, token, .. } = theirs;
-        let change = ResourceChange::Forced { token: *token, reason: Reason::from_log(REASON) };
+        let change =
+            ResourceChange::Forced { token: *token, reason: Reason::from_log(REASON), closed_ms: None };
         self.add_events(effects, terms, &change, None);
         let end =
             RequestEnd::Lease { how: LeaseEnd::Forced, token: *token, lease: hash_of_lease(terms.lease_id) };

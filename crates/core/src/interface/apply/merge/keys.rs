@@ -99,7 +99,11 @@ impl LockTable {
     fn note_lost_place(&mut self, effects: &mut Effects, theirs: &KeyRecord, turn: &KeyRecord) {
         // Otherwise its client has queued again here, and a watch would take the event for the end of that key.
         if self.store.occupants(&theirs.name).is_none() {
-            let change = ResourceChange::Forced { token: theirs.token, reason: Reason::from_log(REASON) };
+            let change = ResourceChange::Forced {
+                token: theirs.token,
+                reason: Reason::from_log(REASON),
+                closed_ms: None,
+            };
             let states = KeyStates(KeyChange::Ended(Arc::new(theirs.clone())), ChangeAcls::default());
             self.add_key_event(effects, states, change, None);
             self.stop_session_of(theirs, turn.session());

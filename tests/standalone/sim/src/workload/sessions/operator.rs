@@ -7,6 +7,7 @@ use crate::simulation::Simulation;
 use crate::workload::access;
 use crate::workload::holders::HolderContext;
 use ::http::Method;
+use kunci_core::command::Handover;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -39,21 +40,29 @@ impl Operator {
         Self { sim: sim.clone(), host: sim.network().attach_host(name), random: sim.random(name) }
     }
 
-    /// Ends a lease by force. `None` unless a node says that it is done.
-    pub(super) async fn force_release(&mut self, resource: &str, token: u64) -> Option<Value> {
+    /// Ends a lease by force, and doesn't wait for the lock to pass on. `None` unless a node says that the lease is forced.
+    pub(super) async fn force_release(
+        &mut self,
+        resource: &str,
+        token: u64,
+        handover: Handover,
+    ) -> Option<Value> {
         let path = format!("/locks/{}/force-release", resource.replace('/', "%2F"));
-        self.ask(&path, Some(json!({ "fencingToken": token, "reason": "a test" }))).await
+        let mut body = forcing(handover);
+        body["fencingToken"] = token.into();
+        self.ask(&path, Some(body)).await
     }
 
     async fn end_something(&mut self) -> Option<Value> {
         let sessions = self.ask("/sessions", None).await?;
         let id = self.random.pick(sessions["sessions"].as_array()?)?["sessionId"].as_str()?;
+        let handover = if self.random.below(2) == 0 { Handover::Now } else { Handover::AfterHolder };
         if self.random.below(4) == 0 {
-            return self.ask(&format!("/sessions/{id}/force-end"), Some(json!({ "reason": "a test" }))).await;
+            return self.ask(&format!("/sessions/{id}/force-end"), Some(forcing(handover))).await;
         }
         let session = self.ask(&format!("/sessions/{id}"), None).await?;
         let lease = self.random.pick(session["leases"].as_array()?)?;
-        self.force_release(lease["resource"].as_str()?, lease["fencingToken"].as_u64()?).await
+        self.force_release(lease["resource"].as_str()?, lease["fencingToken"].as_u64()?, handover).await
     }
 
     /// Asks any node once: a POST with a body, or else a GET. Returns the body of a successful answer.
@@ -65,6 +74,10 @@ impl Operator {
             .await
             .ok()?
             .ok()?;
-        (answer.status == 200).then_some(answer.body)
+        matches!(answer.status, 200 | 202).then_some(answer.body)
     }
+}
+
+fn forcing(handover: Handover) -> Value {
+    json!({ "reason": "a test", "now": handover == Handover::Now, "waitTimeoutMs": 0 })
 }

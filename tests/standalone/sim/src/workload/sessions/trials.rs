@@ -10,6 +10,7 @@ use crate::report::RarePath;
 use crate::simulation::{Death, Simulation};
 use crate::workload::holders::{self, SURVIVES};
 use kunci_client::{Client, Ending, HeldLock, InDoubt, Loss, State};
+use kunci_core::command::Handover;
 use kunci_process::Process;
 use kunci_server::node::Founding;
 use std::time::Duration;
@@ -38,6 +39,13 @@ enum Fate {
     Stopped,
 }
 
+/// Whether a holder can learn that its lease is forced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Told {
+    Yes,
+    No,
+}
+
 /// A guarded program with sessions, which is killed when this is dropped.
 struct TrialProgram {
     sim: Simulation,
@@ -56,8 +64,10 @@ pub(crate) async fn run(sim: &Simulation, trial: SessionTrial) {
             SessionTrial::HolderFaults => {
                 let fates = [Fate::Killed, Fate::KilledWithGuardian, Fate::Stopped];
                 let hand_overs = futures::future::join_all(fates.map(|fate| hand_over(sim, fate)));
-                let (hand_overs, disconnected) = tokio::join!(biased; hand_overs, disconnect(sim));
-                hand_overs.into_iter().chain([disconnected]).collect()
+                let forced = futures::future::join_all([Told::Yes, Told::No].map(|told| force(sim, told)));
+                let (hand_overs, forced, disconnected) =
+                    tokio::join!(biased; hand_overs, forced, disconnect(sim));
+                hand_overs.into_iter().chain(forced).chain([disconnected]).collect()
             }
             SessionTrial::MembersReplaced => replace_members(sim).await,
         }
@@ -106,6 +116,44 @@ async fn hand_over(sim: &Simulation, fate: Fate) -> Result<(), String> {
     Ok(())
 }
 
+/// `forced_hand_over`: a forced lock passes on as soon as its holder lets go. If the holder can't be told, it passes on within the TTL,
+/// and not while the holder could believe in it.
+async fn force(sim: &Simulation, told: Told) -> Result<(), String> {
+    let (resource, leaders) = (format!("forced-{told:?}"), sim.counts().leader_changes);
+    let holder = TrialProgram::start(sim, &format!("holder-{resource}"), sim.addresses()).await?;
+    let waiter = TrialProgram::start(sim, &format!("waiter-{resource}"), sim.addresses()).await?;
+    let lock = holder.acquire(&resource, LONG_TTL).await?;
+    let waiting = async { (waiter.acquire(&resource, SHORT_TTL).await, Instant::now()) };
+    let forcing = async {
+        sleep(Duration::from_millis(sim.random(&holder.name).between(1_000, 5_000))).await;
+        let (now, remaining) = (Instant::now(), holder.process.enter(|| lock.remaining()));
+        if told == Told::No {
+            holder.process.pause();
+        }
+        let mut operator = Operator::new(sim, &format!("operator-{resource}"));
+        let forced = operator.force_release(&resource, lock.grant_token().get(), Handover::AfterHolder).await;
+        if told == Told::No {
+            return (now + remaining, now + LONG_TTL, Some(lock));
+        }
+        // A lost notification is made up for by the next keep. Below the feature level nothing is forced.
+        let until = Instant::now() + LONG_TTL;
+        while forced.is_some() && !holder.is_lost(&lock) && Instant::now() < until {
+            sleep(AGAIN_AFTER).await;
+        }
+        holder.process.spawn(lock.release());
+        (Instant::now(), Instant::now(), None)
+    };
+    let ((granted, at), (earliest, due, _lock)) = tokio::join!(biased; waiting, forcing);
+    drop(granted?);
+    if sim.counts().leader_changes == leaders && !(earliest..=due + HANDED_OVER_WITHIN).contains(&at) {
+        let [at, earliest, due] = [at, earliest, due].map(|time| time - sim.began());
+        sim.broken("forced_hand_over", || {
+            format!("the lock {resource} passes on at {at:?}: expected {earliest:?} to {due:?}")
+        });
+    }
+    Ok(())
+}
+
 /// A holder's connections are reset, so that one of its releases and the notification of a forced release are lost. Within a TTL
 /// the release is repeated, the holder knows of its loss, and it still has its third lock.
 async fn disconnect(sim: &Simulation) -> Result<(), String> {
@@ -120,7 +168,8 @@ async fn disconnect(sim: &Simulation) -> Result<(), String> {
     }
     holder.process.spawn(released.release());
     let mut operator = Operator::new(sim, "trial-operator");
-    let forcing = operator.force_release(forced.resource().as_str(), forced.grant_token().get());
+    let forcing =
+        operator.force_release(forced.resource().as_str(), forced.grant_token().get(), Handover::Now);
     let until = Instant::now() + LONG_TTL;
     let (was_forced, ()) = tokio::join!(biased; forcing, sleep(DISCONNECTED_FOR));
     sim.names().iter().for_each(|node| sim.network().admit(&holder.name, node));

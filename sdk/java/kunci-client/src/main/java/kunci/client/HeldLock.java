@@ -454,9 +454,9 @@ public final class HeldLock implements AutoCloseable {
       if (before != null) {
         released.completeExceptionally(new LockLostException(resource(), before));
       }
-      // After the client's own deadline the server may still count the lease. A release spares
-      // others the wait.
-      if (before == null || !before.isServersWord()) {
+      // After the client's own deadline the server may still count the lease, and after a forced
+      // end it waits for the holder. A release spares others the wait.
+      if (before == null || before.awaitsRelease()) {
         Closing closing = before == null ? ifHeld : ifLost;
         Futures.forward(
             core.submitEvenIfClosed(done -> cell.keeper.release(holding, closing, done)), released);

@@ -50,4 +50,9 @@ public enum Loss {
   boolean isServersWord() {
     return this != DEADLINE && this != HOLD_LIMIT && this != CLIENT_GONE;
   }
+
+  /** Whether others may wait for a release. A keep reveals a forced lease only as unknown. */
+  boolean awaitsRelease() {
+    return !isServersWord() || this == FORCED || this == UNKNOWN;
+  }
 }
