@@ -38,7 +38,6 @@ mod token_floor;
 mod view;
 mod without_proof;
 
-pub(crate) use access::LeasesOfRemoved;
 pub(crate) use admission::AdmittedCall;
 pub use admission::CallSource;
 pub(crate) use call_kind::CallKind;

@@ -1,7 +1,7 @@
 //! A forced lock passes on only when its holder has let go or its lease has run out, and a 200 says that it has.
 
 use kunci_core::FeatureLevel;
-use kunci_harness::http_node::cluster::{leader, three};
+use kunci_harness::http_node::cluster::{leader, three_with};
 use kunci_harness::http_node::{Node, Opening, Reply, until};
 use kunci_harness::{tempdir, virtual_time};
 use kunci_server::http::HttpLimits;
@@ -11,7 +11,6 @@ use tokio::time::Instant;
 
 const FORCE: &str = "/locks/r/force-release";
 const SECRET: &str = "mC1uJ0x9Rk2fVq7sYp3LeA";
-const TTL: Duration = Duration::from_secs(30);
 
 fn plain(grant: &Reply) -> Value {
     json!({"fencingToken": grant.body["fencingToken"], "reason": "stuck"})
@@ -29,11 +28,11 @@ async fn until_forced(node: &Node) {
 /// The wait is longer than that after which an acquire gets a 202, and the leader that has forced the lease doesn't see it through.
 #[virtual_time::test]
 async fn the_call_is_answered_when_the_lease_of_a_silent_holder_has_run_out_whoever_leads_by_then() {
-    let nodes = three().await;
+    let nodes = three_with(HttpLimits { hold: Duration::from_secs(1), ..HttpLimits::default() }).await;
     let leading = leader(&nodes.each_ref()).await;
     let (asked, next) = (&nodes[(leading + 1) % 3], &nodes[(leading + 2) % 3]);
     let began = Instant::now();
-    let grant = asked.acquire("r", "a").await;
+    let grant = asked.post("/locks/r/acquire", json!({"clientId": "a", "leaseDurationMs": 3_000})).await;
 
     let mut forcing = asked.sent("POST", FORCE, &plain(&grant)).await;
     until_forced(asked).await;
@@ -43,7 +42,7 @@ async fn the_call_is_answered_when_the_lease_of_a_silent_holder_has_run_out_whoe
     assert!(asked.acquire("r", "b").await.is(409, "lock_delay"));
     let forced = forcing.reply().await;
     assert_eq!((forced.status, &forced.body["released"]), (200, &json!(true)), "{}", forced.text);
-    assert!(began.elapsed() >= TTL, "{:?}", began.elapsed());
+    assert!(began.elapsed().as_secs() >= 3, "{:?}", began.elapsed());
     assert_eq!(asked.acquire("r", "b").await.status, 200);
 }
 
@@ -61,7 +60,7 @@ async fn the_lock_passes_on_as_soon_as_its_holder_lets_go() {
 
     assert_eq!(forcing.reply().await.status, 200);
     assert_eq!(node.acquire("r", "b").await.status, 200);
-    assert!(began.elapsed() < TTL / 3, "{:?}", began.elapsed());
+    assert!(began.elapsed().as_secs() < 1, "{:?}", began.elapsed());
 }
 
 #[virtual_time::test]
@@ -78,6 +77,7 @@ async fn a_call_with_a_time_limit_names_the_holder_and_now_ends_the_wait() {
             (&json!("a"), &grant.body["fencingToken"])
         );
         assert!(awaited["remainingMs"].as_u64().unwrap() > 20_000, "{}", asked.text);
+        assert_eq!(node.get("/locks/r").await.body["forced"][0]["fencingToken"], awaited["fencingToken"]);
     }
     assert_eq!(node.post(FORCE, with(plain(&grant), "now", true)).await.status, 200);
 

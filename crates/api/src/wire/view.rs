@@ -1,6 +1,7 @@
 //! The JSON responses that show locks and queues. None has a lease id or a request id.
 
 use crate::wire::closure::ClosureBody;
+use crate::wire::force::ForcedLeaseBody;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -90,6 +91,9 @@ pub struct ListedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub lock_delay_ms: Option<u64>,
+    /// The first 16 of the holders that an operator has forced, and that may still work. The native protocol doesn't have this field.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub forced: Vec<ForcedLeaseBody>,
     /// `true` when it is a job's success or a release with `closeMs` that keeps the resource closed for `lockDelayMs`. The
     /// native protocol doesn't have this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -57,12 +57,17 @@ fn human_form(body: &ListBody) -> String {
             or_dash(lock.holder_count),
             or_dash(lock.lock_delay_ms.filter(|_| lock.done).map(|ms| format!("done for {}", human(ms)))),
             or_dash(lock.lock_delay_ms.filter(|_| !lock.done).map(human)),
+            or_dash(
+                lock.forced
+                    .first()
+                    .map(|one| format!("{} (token {})", quoted(&one.holder), one.fencing_token)),
+            ),
             or_dash(lock.closure.as_ref().map(|closure| quoted(&closure.reason))),
         ]
     };
     table_with_extras(
         &["RESOURCE", "HOLDER", "TOKEN", "ENDS IN", "WAITING"],
-        &["CELL", "MODE", "HOLDERS", "JOB", "DELAY", "CLOSED"],
+        &["CELL", "MODE", "HOLDERS", "JOB", "DELAY", "FORCED", "CLOSED"],
         &body.locks.iter().map(row).collect::<Vec<_>>(),
     )
 }

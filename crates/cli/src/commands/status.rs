@@ -50,6 +50,14 @@ async fn is_held_by_etcd_queue(calls: &Calls, status: &ListedBody) -> bool {
 }
 
 fn human_form(resource: &str, body: &StatusBody) -> String {
+    let forced = body.status.forced.iter().map(|one| {
+        let (holder, token, left) = (quoted(&one.holder), one.fencing_token, human(one.remaining_ms));
+        format!("\n\n{holder} (token {token}) is forced, and may still work: the lock passes on when it lets go, or in {left}")
+    });
+    state_card(resource, body) + &forced.collect::<String>()
+}
+
+fn state_card(resource: &str, body: &StatusBody) -> String {
     let status = &body.status;
     let mode = ("mode", kinds::mode(status.mode.as_deref(), status.permits_used, status.permits_of));
     let waiting = ("waiting", Some(status.queue_length.to_string()));

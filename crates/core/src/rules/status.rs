@@ -5,6 +5,7 @@ use crate::records::holding::{Holding, HoldingKind, Holdings};
 use crate::records::key::ViewOf;
 use crate::records::occupants::Occupants;
 use crate::records::past::PastTime;
+use crate::rules::forced::ForcedView;
 use crate::state::view::View;
 use alloc::collections::{BTreeSet, BinaryHeap};
 use alloc::vec::Vec;
@@ -37,6 +38,8 @@ pub struct ResourceStatus {
     pub closure: Option<ClosureView>,
     /// How many requests wait.
     pub queue_length: u64,
+    /// The forced holders that may still work.
+    pub forced: Vec<ForcedView>,
 }
 
 /// A lease or a key as shown to readers. Never has the value of a key.
@@ -229,6 +232,7 @@ impl View<'_> {
         queue_length: u64,
     ) -> ResourceStatus {
         let closure = self.head.closures.over(resource).map(|closure| closure.seen_at(self.now()));
+        let forced = self.forced_among(resource, occupants);
         let Some(holdings) = occupants.and_then(Occupants::holdings) else {
             let holder = occupants.and_then(Occupants::key).map(|key| self.held_key(key));
             let holder_count = holder.is_some().into();
@@ -237,6 +241,7 @@ impl View<'_> {
                 holder_count,
                 closure,
                 queue_length,
+                forced,
                 ..ResourceStatus::default()
             };
         };
@@ -249,6 +254,7 @@ impl View<'_> {
             permits_used: holdings.permits_used(),
             closure: closure.or_else(|| self.closure_by_restore(resource, holdings)),
             queue_length,
+            forced,
         }
     }
 

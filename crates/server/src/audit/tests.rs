@@ -8,7 +8,8 @@ use super::*;
 use kunci_api::wire::AuditRecord;
 use kunci_core::LockTable;
 use kunci_core::command::{
-    Acquire, Entry, ForceRelease, LeaseLasts, Proof, Provenance, Release, Renew, Renewal, RequestIdFrom,
+    Acquire, Entry, ForceRelease, Handover, LeaseLasts, Proof, Provenance, Release, Renew, Renewal,
+    RequestIdFrom,
 };
 use kunci_replica::ObservedContent;
 use kunci_types::{
@@ -290,7 +291,12 @@ async fn a_flood_of_grants_does_not_wash_out_a_forced_release() {
     let ObservedContent::Commands { events, .. } = &granted.what else { panic!("{granted:?}") };
     let token = events[0].revision.token();
     let reason = Reason::parse("stuck").unwrap();
-    let forced = fixture.apply(vec![Command::ForceRelease(ForceRelease { resource, token, reason })]);
+    let forced = fixture.apply(vec![Command::ForceRelease(ForceRelease {
+        resource,
+        token,
+        reason,
+        handover: Handover::Now,
+    })]);
     // In the second pass the audit log restarts with a reduced file (selected lines of deleted files).
     for shown in [vec![granted, forced], Vec::new()] {
         let audit = Audit::start(few.clone()).unwrap();

@@ -1,10 +1,11 @@
 //! The endpoints for access control and for browser sessions.
 
-use super::answer::{Answer, ok};
+use super::answer::{Answer, ok, passed_on};
 use super::context::HandlerContext;
 use super::credentials::SESSION_COOKIE;
 use crate::http_format::query::{decode, parameters};
-use crate::service::{CallSource, LeasesOfRemoved, Stamped};
+use crate::http_format::request::PeerClosed;
+use crate::service::{CallSource, Stamped};
 use axum::extract::{RawQuery, Request};
 use axum::response::IntoResponse as _;
 use http::header::SET_COOKIE;
@@ -12,8 +13,8 @@ use http::{HeaderValue, Uri};
 #[cfg(test)]
 use kunci_api::wire::{AccessBody, AccessChangeBody, AccessCheckBody, WhoAmIBody};
 use kunci_api::wire::{
-    AccessToken, AccessTokenRequest, ApplyRequest, CallerRequest, Code, Invalid, ModeRequest, Problem,
-    RoleRequest, access_right, access_scope, access_token_id, caller_name, role_name,
+    AccessToken, AccessTokenRequest, ApplyRequest, CallerRequest, Code, ForceMode, Invalid, ModeRequest,
+    Problem, RoleRequest, access_right, access_scope, access_token_id, caller_name, role_name,
 };
 use kunci_core::command::AccessChange;
 use kunci_process::fair;
@@ -93,32 +94,37 @@ pub(super) async fn put_caller(context: HandlerContext, from: CallSource, reques
     params(
         ("caller" = String, Path, description = "The caller's name, percent-encoded."),
         ("endLeases" = Option<bool>, Query, description = "`true` ends its leases by force. Without it they go on until they are released or expire."),
+        ("now" = Option<bool>, Query, description = "`true` passes the locks of those leases on at once. It is for holders that are known to be dead."),
+        ("waitTimeoutMs" = Option<u64>, Query, description = "How long the call waits for those locks to pass on, in ms. Without it there is no limit."),
     ),
     responses(
         (status = 200, description = "There is no such caller.", body = AccessChangeBody),
+        (status = 202, description = "The caller is removed, but its holders may still work after `waitTimeoutMs`: call again.", body = AccessChangeBody),
         (status = 409, description = "Nobody could change access any more: `last_admin`."),
     )
 ))]
 pub(super) async fn delete_caller(
     context: HandlerContext,
+    gone: PeerClosed,
     from: CallSource,
     uri: Uri,
     RawQuery(query): RawQuery,
 ) -> Answer {
     let read = || {
-        let [end_leases] = parameters(query.as_deref(), ["endLeases"])?;
-        let leases = match end_leases.as_deref() {
-            None | Some("false") => LeasesOfRemoved::GoOn,
-            Some("true") => LeasesOfRemoved::End,
-            Some(other) => {
-                let text = format!("found `{other}`, expected true or false");
-                return Err(Invalid::Value { field: "endLeases".to_owned(), text });
-            }
+        let [end_leases, now, wait] = parameters(query.as_deref(), ["endLeases", "now", "waitTimeoutMs"])?;
+        let wrong = |field: &str, found: &str, expected: &str| Invalid::Value {
+            field: field.to_owned(),
+            text: format!("found `{found}`, expected {expected}"),
         };
-        Ok((caller_name(&named(&uri)?)?, leases))
+        let flag = |field, value: Option<String>| {
+            value.map_or(Ok(false), |text| text.parse().map_err(|_| wrong(field, &text, "true or false")))
+        };
+        let wait = wait.map(|text| text.parse().map_err(|_| wrong("waitTimeoutMs", &text, "a whole number")));
+        let mode = ForceMode::of(flag("now", now)?, wait.transpose()?);
+        Ok((caller_name(&named(&uri)?)?, flag("endLeases", end_leases)?.then_some(mode)))
     };
-    let (caller, leases) = read().map_err(|invalid| context.refuse(invalid))?;
-    ok(context.service.remove_caller(caller, leases, &from).await)
+    let (caller, end_leases) = read().map_err(|invalid: Invalid| context.refuse(invalid))?;
+    passed_on(&context, context.service.remove_caller(caller, end_leases, &from).await?, &gone, &from).await
 }
 
 /// Create a role, or replace its rules.

@@ -21,15 +21,6 @@ const SESSION_MS: u64 = 12 * 60 * 60 * 1_000;
 /// How many leases of a removed caller are ended in one batch.
 const ENDED_AT_ONCE: usize = 256;
 
-/// What becomes of the leases of a caller that is removed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LeasesOfRemoved {
-    /// They last until they are released or expire.
-    GoOn,
-    /// They are ended by force.
-    End,
-}
-
 impl Service {
     /// Who may do what.
     ///
@@ -84,29 +75,17 @@ impl Service {
     pub(crate) async fn remove_caller(
         &self,
         caller: CallerName,
-        leases: LeasesOfRemoved,
-        from: &CallSource,
-    ) -> Outcome<AccessChangeBody> {
-        let forcing = self.remove_caller_in_mode(caller, leases, ForceMode::of(false, None), from).await?;
-        let Stamped { body: (body, _), position } = self.until_passed_on(forcing, from).await?;
-        Ok(Stamped { body, position })
-    }
-
-    async fn remove_caller_in_mode(
-        &self,
-        caller: CallerName,
-        leases: LeasesOfRemoved,
-        mode: ForceMode,
+        end_leases: Option<ForceMode>,
         from: &CallSource,
     ) -> Result<Forcing<AccessChangeBody>, Box<Refused>> {
         let change = AccessChange::RemoveCaller { caller: caller.clone() };
         let answer = self.change_access(None, vec![change], from).await?;
         let (reason, mut holders) = (Reason::from_log("its caller was removed"), Vec::new());
-        if leases == LeasesOfRemoved::End {
+        if let Some(mode) = end_leases {
             let admitted = self.admit(from, CallKind::ChangeAccess, ResourceScope::everything()).await?;
             holders = self.end_leases_of(&caller, &reason, mode, &admitted).await?;
         }
-        Ok(Forcing { answer, holders, reason, mode })
+        Ok(Forcing { answer, holders, reason, mode: end_leases.unwrap_or(ForceMode::Now) })
     }
 
     /// Ends the leases and keys that a caller has in this cell, except the keys that are data. Returns those whose locks haven't

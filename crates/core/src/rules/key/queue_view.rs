@@ -85,6 +85,7 @@ impl View<'_> {
         status.queue_length += queued.waiter_count() as u64;
         status.holder_count = 1;
         status.holder = self.oldest_key(queued).map(|key| self.held_key(key));
+        status.forced.extend(self.oldest_key(queued).and_then(|key| self.forced_key(resource, key)));
         status
     }
 

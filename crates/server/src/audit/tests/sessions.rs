@@ -30,7 +30,7 @@ fn force(number: u8) -> Command {
     Command::Session(SessionCommand::Force {
         id: claim(number).id,
         reason: Reason::from_log("stuck"),
-        handover: kunci_core::command::Handover::Now,
+        handover: Handover::Now,
     })
 }
 

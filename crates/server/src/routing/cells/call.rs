@@ -171,7 +171,10 @@ impl CellCall {
         call.headers_mut().remove(CLUSTER);
         let PeerClosed(gone) = self.parts.extensions.get().cloned().unwrap_or_default();
         let is_stream = matches!(self.plan, CellPlan::Events(_));
-        let waits = is_stream || is_acquire(&self.parts) || self.parts.uri.path().ends_with("/ended");
+        let verb = self.parts.uri.path().rsplit('/').next();
+        let waits = is_stream
+            || is_acquire(&self.parts)
+            || matches!(verb, Some("ended" | "force-release" | "force-end"));
         self.context.count_passed_on();
         let answered = tokio::select! {
             biased;

@@ -3,7 +3,7 @@
 use super::{Call, DAY_MS, Delay, Lease, Reference, State, Waiting, fence};
 use kunci_core::key::ViewOf;
 use kunci_core::reply::HeldBy;
-use kunci_core::view::{HeldView, ResourceStatus, WaiterView};
+use kunci_core::view::{ForcedView, HeldView, ResourceStatus, WaiterView};
 use kunci_types::ResourceName;
 
 impl Reference {
@@ -59,7 +59,21 @@ impl Reference {
                 && self.delays_of(resource).all(|delay| delay.by_release),
             closure: self.closure_over(resource),
             queue_length: self.queue_length(resource),
+            forced: self.forced(resource),
         }
+    }
+
+    fn forced(&self, resource: &ResourceName) -> Vec<ForcedView> {
+        let awaited = self.delays_of(resource).filter(|delay| delay.works_until > self.now);
+        let view = |delay: &Delay| ForcedView {
+            resource: resource.clone(),
+            owner: delay.lease.terms.owner.clone(),
+            token: fence(delay.lease.token),
+            remaining_ms: delay.until - self.now,
+        };
+        let mut forced: Vec<_> = awaited.map(view).collect();
+        forced.sort_by_key(|holder| holder.token);
+        forced
     }
 
     pub(crate) fn holders(&self, resource: &ResourceName) -> Vec<HeldView> {
