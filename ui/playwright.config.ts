@@ -19,7 +19,8 @@ export default defineConfig({
     launchOptions: {
       executablePath: process.env["KUNCI_CHROMIUM"] ?? "/usr/bin/chromium",
       // CI is root in a container, where Chromium's own sandbox can't be; the pages are ours.
-      args: ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"],
+      // A browser trusts localhost even without TLS, so tests of TLS use another name for this machine.
+      args: ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--host-resolver-rules=MAP *.example.org 127.0.0.1"],
     },
   },
 });

@@ -1,14 +1,18 @@
 // Lays out the page: the top bar, the banners, and the view that the URL names.
-import { useEffect } from "preact/hooks";
+import { useEffect, useLayoutEffect } from "preact/hooks";
 import { Banner } from "./parts/banner";
 import { TopBar } from "./parts/bar";
 import { Closures } from "./parts/closures";
+import { Contained } from "./parts/contained";
 import { Help } from "./parts/keys";
+import { ReadableNames } from "./parts/readable-names";
 import { plain } from "./parts/words";
 import { Empty, Foreign } from "./parts/text";
 import { View } from "./parts/view";
-import { silentMs, OLD_MS, denied, outage } from "./state/cluster";
-import { route, type Route } from "./state/route";
+import { silentMs, OLD_MS, outage } from "./state/cluster";
+import { insteadOf, isAllowed } from "./state/rights";
+import { go, route, type Route } from "./state/route";
+import { needsLogin } from "./state/session";
 import { CellsView } from "./views/cells";
 import { ClusterView } from "./views/cluster";
 import { EventsView } from "./views/events";
@@ -27,22 +31,38 @@ export function App() {
   const at = route.value;
   const silent = silentMs.value > OLD_MS;
   const isOut = outage.value !== null;
-  const needsLogin = denied.value?.isUnauthenticated;
+  const instead = insteadOf(at);
+  useLayoutEffect(() => {
+    // Somebody who empties the search field is about to type another prefix.
+    if (instead !== null && !document.activeElement?.matches("[data-search]")) go(instead, true);
+  }, [at, instead]);
   useEffect(() => {
     document.title = `${silent ? "✕ " : isOut ? "! " : ""}${title(at)} · kunci`;
   }, [at, silent, isOut]);
   return (
     <div class={silent ? "page old" : "page"}>
       <TopBar />
-      <Banner />
-      {!needsLogin && <Closures />}
-      {needsLogin ? <LoginView /> : <Current at={at} />}
+      <Contained>
+        <Banner />
+      </Contained>
+      <Contained>{!needsLogin.value && <Closures />}</Contained>
+      {!needsLogin.value && <ReadableNames />}
+      <Contained>{needsLogin.value ? <LoginView /> : <Current at={at} />}</Contained>
       <Help />
     </div>
   );
 }
 
 function Current({ at }: { at: Route }) {
+  if (!isAllowed(at)) {
+    return (
+      <View title={title(at)}>
+        <Empty>
+          Your roles don't allow this view. <code>kunci whoami</code> lists your rights, and the cluster's administrator can add to them.
+        </Empty>
+      </View>
+    );
+  }
   switch (at.view) {
     case "cluster":
       return <ClusterView />;
@@ -57,7 +77,7 @@ function Current({ at }: { at: Route }) {
     case "expiring":
       return <ExpiringView />;
     case "events":
-      return <EventsView key={at.prefix} prefix={at.prefix} />;
+      return <EventsView prefix={at.prefix} />;
     case "rates":
       return <RatesView />;
     case "sessions":
@@ -74,7 +94,7 @@ function Current({ at }: { at: Route }) {
       return (
         <View title="No such view">
           <Empty>
-            There is no view at <Foreign text={at.path} />. <a href="#/cluster">Go to the cluster view</a>
+            There is no view at <Foreign text={at.path} />. <a href="#/cluster">Go to the first view</a>
           </Empty>
         </View>
       );

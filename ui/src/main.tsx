@@ -10,6 +10,7 @@ import "./style/colours.css";
 import "./style/page.css";
 import "./style/rows.css";
 import "./style/parts.css";
+import "./style/cards.css";
 
 startCluster();
 startMetrics(chosenCell);

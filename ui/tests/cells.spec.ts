@@ -98,7 +98,7 @@ async function loseCell(page: Page, cells: Cluster): Promise<void> {
   await page.setViewportSize(PHONE);
   await expect(page.locator("[data-cell] .state")).toHaveText(["unreachable", "serving", "serving"], { timeout: 20_000 });
   await expect(page.locator(".banner .bad")).toContainText("cell root (unreachable)");
-  await expectFitsPhone(page, "cells");
+  await expectFitsPhone(page, "cells", 2);
   await expect(page.getByRole("link", { name: "Cells", exact: true })).toBeInViewport({ ratio: 0.9 });
   await screens(page, "phone-cells");
   await page.keyboard.press("2");

@@ -1,5 +1,5 @@
 // Each view shows what is there, names the call that shows the same, and has an address of its own.
-import { expect, screens, test } from "./fixtures/test";
+import { expect, forgetFailedCalls, rowsOf, screens, test } from "./fixtures/test";
 import { Native } from "./fixtures/native";
 
 test("the cluster: nodes with role, lag and disk, and its numbers", async ({ page, cluster }) => {
@@ -122,7 +122,7 @@ test("expiring soon: the next lease to end comes first, and a late holder is mar
   await screens(page, "expiring");
 });
 
-test("events come live, by prefix, and can be paused", async ({ page, cluster }) => {
+test("events come live, by prefix, and a pause loses none", async ({ page, cluster }) => {
   await page.goto(`${cluster.url(1)}/#/events?prefix=live/`);
   await expect(page.locator("[data-stream=open]")).toBeVisible();
   const grant = await cluster.acquire("live/a", "worker-1");
@@ -136,12 +136,11 @@ test("events come live, by prefix, and can be paused", async ({ page, cluster })
   await expect(rows.first()).toContainText("released");
   await page.getByRole("button", { name: "Pause" }).click();
   await cluster.acquire("live/b", "worker-1");
-  await page.waitForTimeout(600);
+  await expect(page.locator("[data-stream=paused]")).toHaveText("paused · 1 new");
   await expect(rows).toHaveCount(2);
   await page.getByRole("button", { name: "Resume" }).click();
-  await expect(page.locator("[data-stream=open]")).toBeVisible();
   await cluster.acquire("live/c", "worker-1");
-  await expect(rows.first()).toContainText("live/c");
+  await expect(rows).toHaveText([/live\/c/, /live\/b/, /released/, /granted/]);
   await expect(page.locator(".curls")).toContainText("curl -N ");
   await screens(page, "events");
 });
@@ -188,10 +187,33 @@ test("events begin anew when the node is of another cluster than before", async 
   });
   await page.goto(`${cluster.url(0)}/#/events`);
   await expect(page.locator(".rows .body .row", { hasText: "old/1" })).toBeVisible();
-  await expect(page.locator(".note.warn")).toContainText("a different cluster");
+  await expect(rowsOf(page, "Events").last()).toContainText("a different cluster");
   await expect(page.locator("[data-stream=open]")).toBeVisible();
   await expect(page.locator(".rows .body .row", { hasText: "old/1" })).toHaveCount(0);
   expect(asked.slice(0, 3)).toEqual(["", "?after=7&cluster=c1", ""]);
   // The browser tells of every refusal.
   complaints.length = 0;
+});
+
+test("events that the node no longer has leave a gap in the list", async ({ page, cluster, complaints }) => {
+  await page.goto(`${cluster.url(0)}/#/events?prefix=gap/`);
+  await expect(page.locator("[data-stream=open]")).toBeVisible();
+  await cluster.acquire("gap/before", "worker-1");
+  await expect(rowsOf(page, "Events")).toHaveCount(1);
+  await page.route(/\/events\?.*after=/, (route) => route.fulfill({ status: 410, json: { code: "compacted", title: "compacted" } }));
+  const anew = page.waitForResponse((response) => response.url().endsWith("/events?prefix=gap%2F"));
+  await page.evaluate(() => window.stop());
+  await anew;
+  await cluster.acquire("gap/after", "worker-1");
+  await expect(rowsOf(page, "Events")).toHaveText([/gap\/after/, /Some events were missed here/, /gap\/before/]);
+  forgetFailedCalls(complaints);
+});
+
+test("the audit table follows once it is open", async ({ page, cluster }) => {
+  const { leaseId } = await cluster.acquire("audited", "worker-1");
+  await page.goto(`${cluster.url(1)}/#/lock/audited`);
+  await page.getByRole("button", { name: "Read the audit log" }).click();
+  await expect(rowsOf(page, "Audit log")).toHaveText([/granted/]);
+  await cluster.release("audited", leaseId);
+  await expect(rowsOf(page, "Audit log")).toHaveText([/released/, /granted/]);
 });

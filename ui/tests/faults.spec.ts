@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { Cluster, KUNCI, until } from "./fixtures/cluster";
 import { Native } from "./fixtures/native";
-import { expect, screens, test as base } from "./fixtures/test";
+import { expect, rowsOf, screens, test as base } from "./fixtures/test";
 
 /** A cluster of its own for each test: they break it. */
 const test = base.extend<{ replication: string; own: Cluster }>({
@@ -70,12 +70,38 @@ test("without a quorum the page says that nobody leads, and that what it shows i
   own.signal(1, "SIGKILL");
   own.signal(2, "SIGKILL");
   await expect(page.locator("[data-state='no leader']")).toBeVisible();
-  await expect(page.locator(".banner [data-level=bad]")).toContainText("No leader");
+  const red = page.locator(".banner [data-level=bad]");
+  await expect(red).toContainText(/^No leader.*no quorum/);
+  // The other nodes are dead, so their dashboards are no advice.
+  await expect(red.getByRole("link")).toHaveCount(0);
   await expect(page.locator(".note.bad")).toContainText(/no_leader|no_quorum/);
   await expect(page.locator("[data-old=true]")).toBeVisible();
   // What was seen last stays.
   await expect(page.locator(".rows .body .row")).toContainText("quorum/a");
   await screens(page, "no-leader");
+});
+
+test.describe("far from Greenwich", () => {
+  test.use({ timezoneId: "Asia/Jakarta" });
+
+  test("an event has one time in UTC, in every view and after an outage", async ({ page, own }) => {
+    await page.goto(`${own.url(0)}/#/events?prefix=dated`);
+    await expect(page.locator("[data-stream=open]")).toBeVisible();
+    const before = Date.now();
+    await own.acquire("dated", "worker-1");
+    const after = Date.now();
+    const time = await rowsOf(page, "Events").locator("time").innerText();
+    const shown = Date.parse(time.replace(/^(\S+) (\S+) UTC$/, "$1T$2Z"));
+    expect([time.endsWith(" UTC"), shown > before - 1_000, shown <= after]).toEqual([true, true, true]);
+
+    // The cluster's own time stands still meanwhile.
+    for (const node of [0, 1, 2]) own.signal(node, "SIGSTOP");
+    await page.waitForTimeout(3_000);
+    for (const node of [0, 1, 2]) own.signal(node, "SIGCONT");
+    await page.getByRole("link", { name: "dated" }).click();
+    await page.getByRole("button", { name: "Read the audit log" }).click();
+    await expect(page.locator("time")).toHaveText([time, time, time]);
+  });
 });
 
 test("a cluster with a leader that grants no lock is red, and the first line says why", async ({ page, own }) => {

@@ -1,10 +1,11 @@
 // Force release ends the lease that was looked at, after its token was typed and a reason given, and no other.
 import { once } from "node:events";
 import { connect } from "node:net";
+import type { Page } from "@playwright/test";
 import { Cluster } from "./fixtures/cluster";
-import { expect, screens, test } from "./fixtures/test";
+import { expect, rowsOf, screens, test } from "./fixtures/test";
 
-test("the lease ends when its token is confirmed and a reason is given", async ({ page, cluster }) => {
+test("after its token and a reason, the lease ends, and the lock passes on when its holder lets go", async ({ page, cluster }) => {
   const grant = await cluster.acquire("force/a", "worker-7");
   await page.goto(`${cluster.url(0)}/#/lock/force%2Fa`);
   await page.getByRole("button", { name: "Force release…" }).click();
@@ -19,12 +20,55 @@ test("the lease ends when its token is confirmed and a reason is given", async (
   await expect(end).toBeEnabled();
   await screens(page, "force-release");
   await end.click();
+  await expect(dialog.getByRole("status")).toContainText(new RegExp(`force/a waits for worker-7 \\(token ${grant.fencingToken}\\).*Time left: \\d+ m`));
+  await expect(cluster.acquire("force/a", "worker-8")).rejects.toThrow("409");
+  await screens(page, "force-waits");
+  // The holder is refused, which tells it how its lease has ended.
+  await cluster.release("force/a", grant.leaseId).catch(() => {});
   await expect(dialog).toContainText(`The lease with token ${grant.fencingToken} was ended.`);
-  expect((await cluster.status("force/a")).held).toBe(false);
+  await cluster.acquire("force/a", "worker-8");
   await dialog.getByRole("button", { name: "Close" }).click();
-  const newest = page.getByRole("table", { name: "History" }).locator(".body .row").first();
-  await expect(newest).toContainText("forced");
-  await expect(newest).toContainText("host worker-7 is gone");
+  await expect(rowsOf(page, "History").filter({ hasText: "forced" })).toContainText("host worker-7 is gone · waits up to");
+});
+
+async function confirm(page: Page, button: string, token: number): Promise<void> {
+  await page.getByRole("button", { name: button }).click();
+  await page.getByLabel("Type the token").fill(String(token));
+  await page.getByLabel("Reason").fill("stuck");
+}
+
+test("the dialog names every lock of the lease, and all pass on at once if the holder is known to be dead", async ({ page, cluster }) => {
+  const resources = ["three/a", "three/b", "three/c"];
+  const { fencingToken } = (await cluster.call("POST", "/acquire", { clientId: "worker-7", resources, leaseDurationMs: 600_000 })) as { fencingToken: number };
+  await page.goto(`${cluster.url(1)}/#/lock/three%2Fb`);
+  await confirm(page, "Force release…", fencingToken);
+  const dialog = page.getByRole("dialog");
+  await expect(dialog).toContainText(/also frees\s*three\/a, three\/c/);
+  await dialog.getByLabel("known to be dead").check();
+  await dialog.getByRole("button", { name: "End this lease now" }).click();
+  await expect(dialog).toContainText("was ended");
+  for (const resource of resources) await cluster.acquire(resource, "worker-8");
+});
+
+test("a lock that waits for its forced holder says so, and passes on when the operator learns that the holder is dead", async ({ page, cluster }) => {
+  const { fencingToken } = await cluster.acquire("waits/a", "worker-7");
+  await page.goto(`${cluster.url(0)}/#/lock/waits%2Fa`);
+  await confirm(page, "Force release…", fencingToken);
+  await page.getByRole("button", { name: "End this lease" }).click();
+  await expect(page.getByRole("button", { name: "Pass on now" })).toBeDisabled();
+  await page.getByRole("button", { name: "Close" }).click();
+  await page.goto(`${cluster.url(0)}/#/locks?prefix=waits/`);
+  await expect(rowsOf(page, "Locks")).toContainText("waits for worker-7 to let go");
+  await page.getByRole("link", { name: "waits/a" }).click();
+  await expect(page.locator("[data-forced]")).toContainText("waits/a waits for worker-7");
+  await screens(page, "lock-forced");
+
+  await confirm(page, "The holder is dead…", fencingToken);
+  await expect(page.getByRole("button", { name: "Pass on now" })).toBeDisabled();
+  await page.getByLabel("known to be dead").check();
+  await page.getByRole("button", { name: "Pass on now" }).click();
+  await expect(page.locator("[data-forced]")).toHaveCount(0);
+  await cluster.acquire("waits/a", "worker-8");
 });
 
 test("a reason is needed, and nothing is sent without one", async ({ page, cluster }) => {

@@ -1,5 +1,5 @@
 // What comes from the cluster is text, whatever it looks like.
-import { expect, test } from "./fixtures/test";
+import { expect, rowsOf, test } from "./fixtures/test";
 
 const MARKUP = `<img src=x onerror="document.title='caught'"><script>document.title='caught'</script>`;
 
@@ -17,15 +17,52 @@ test("names, owners and metadata are never markup", async ({ page, cluster }) =>
 });
 
 test("a name that looks like a path, a query or a route leads to its own lock", async ({ page, cluster }) => {
-  for (const name of ["../cluster", "a?limit=1&x=%2F#/hot", "100%/ünï/日本", "javascript:alert(1)"]) {
-    await cluster.acquire(name, "worker-1");
+  for (const name of [".", "..", "-", "../cluster", "a?limit=1&x=%2F#/hot", "100%/ünï/日本", "javascript:alert(1)"]) {
+    const { leaseId } = await cluster.acquire(name, "worker-1");
     await page.goto(`${cluster.url(0)}/#/locks?${new URLSearchParams({ prefix: name })}`);
-    await page.locator(".rows .body .row").getByRole("link").click();
+    await page.getByRole("link", { name, exact: true }).click();
     await expect(page.getByRole("heading", { level: 1 })).toHaveText(name);
     await expect(page.locator(".holder")).toContainText("worker-1");
+    await expect(rowsOf(page, "History")).toContainText("granted");
     await page.reload();
     await expect(page.getByRole("heading", { level: 1 })).toHaveText(name);
+    await cluster.release(name, leaseId);
   }
+});
+
+test("a job whose name is only dots opens", async ({ page, cluster }) => {
+  for (const name of [".", ".."]) {
+    const { leaseId } = await cluster.acquire(name, "cron-1", { everyMs: 86_400_000 });
+    await page.goto(`${cluster.url(1)}/#/jobs?prefix=.`);
+    await page.getByRole("link", { name, exact: true }).click();
+    await expect(page.getByRole("region", { name: "Current run" })).toContainText("cron-1");
+    await cluster.release(name, leaseId);
+  }
+});
+
+test("a typed address shows the lock that it names, whatever its characters", async ({ page, cluster }) => {
+  for (const name of ["report/nightly", "report/a/b/", "what?now=1&x", "50%", "%zz/ü b", "a#b+c"]) {
+    await cluster.acquire(name, "typist");
+    await page.goto(`${cluster.url(0)}/#/lock/${name}`);
+    await expect(page.getByRole("heading", { level: 1 })).toHaveText(name);
+    await expect(page.locator(".holder")).toContainText("typist");
+  }
+  await page.goto(`${cluster.url(0)}/#/locks?prefix=what?now`);
+  await expect(page.getByRole("searchbox")).toHaveValue("what?now");
+  await page.goto(`${cluster.url(0)}/#/locks/report/nightly`);
+  await expect(page.locator(".empty")).toContainText("There is no view");
+});
+
+test("an error in one view spares the others", async ({ page, cluster, complaints }) => {
+  await cluster.acquire("spared", "worker-1");
+  await page.route(/\/hot\?/, (route) => route.fulfill({ json: { locks: [{}], revision: 1 } }));
+  await page.goto(`${cluster.url(0)}/#/hot`);
+  await expect(page.getByRole("alert")).toContainText("This part of the page has failed");
+  await expect(page.locator("[data-state=live]")).toBeVisible();
+  await page.goto(`${cluster.url(0)}/#/locks?prefix=spared`);
+  await expect(rowsOf(page, "Locks")).toContainText("worker-1");
+  // The page logs the error that it has caught.
+  expect(complaints.splice(0).filter((complaint) => !complaint.startsWith("console: TypeError"))).toEqual([]);
 });
 
 test("characters that hide or turn text around are shown", async ({ page, cluster }) => {

@@ -1,5 +1,5 @@
 // Everything is reached without a pointer.
-import { expect, test } from "./fixtures/test";
+import { expect, rowsOf, test } from "./fixtures/test";
 
 test("views, search, rows and a lock are reached by keys alone", async ({ page, cluster }) => {
   for (const name of ["a", "b", "c"]) await cluster.acquire(`keys/${name}`, "worker-1");
@@ -58,6 +58,44 @@ test("what is typed before the search field is drawn stays in it", async ({ page
   });
   await expect(page).toHaveURL(/#\/locks\?prefix=early%2F$/);
   await expect(page.getByRole("searchbox")).toHaveValue("early/");
+});
+
+for (const view of ["locks", "events", "jobs"]) {
+  test(`in the view of ${view}, a filter that is typed slowly keeps the focus, and Escape keeps the filter`, async ({ page, cluster }) => {
+    await page.goto(`${cluster.url(0)}/#/${view}`);
+    if (view === "events") await expect(page.locator("[data-stream=open]")).toBeVisible();
+    const field = page.getByRole("searchbox");
+    await field.focus();
+    // The digits are shortcuts outside the field.
+    const prefix = `12-${view[0]}`;
+    await cluster.acquire(`${prefix}/a`, "worker-1", { everyMs: 86_400_000 });
+    await cluster.acquire(`13-${view}`, "worker-1", { everyMs: 86_400_000 });
+    for (const [index, key] of [...prefix].entries()) {
+      await page.keyboard.press(key);
+      await expect(page).toHaveURL(new RegExp(`#/${view}\\?prefix=${prefix.slice(0, index + 1)}$`));
+      await expect(field).toBeFocused();
+    }
+    const rows = page.locator(".rows .body .row");
+    await expect(rows).toHaveText([new RegExp(`${prefix}/a`)]);
+    await page.keyboard.press("Escape");
+    await expect(rows).toBeFocused();
+    await expect(field).toHaveValue(prefix);
+
+    await page.keyboard.press("Enter");
+    await expect(page.getByRole("heading", { level: 1 })).toContainText(`${prefix}/a`);
+    await page.goBack();
+    await expect(rows).toBeFocused();
+    await expect(field).toHaveValue(prefix);
+  });
+}
+
+test("a wider filter shows the events that the narrower one has left out", async ({ page, cluster }) => {
+  await page.goto(`${cluster.url(0)}/#/events?prefix=wider/a`);
+  await expect(page.locator("[data-stream=open]")).toBeVisible();
+  for (const name of ["wider/b", "wider/a"]) await cluster.acquire(name, "worker-1");
+  await expect(rowsOf(page, "Events")).toHaveCount(1);
+  await page.getByRole("searchbox").fill("wider/");
+  await expect(rowsOf(page, "Events")).toHaveText([/wider\/a/, /wider\/b/]);
 });
 
 test("the help names the keys, and Escape closes it", async ({ page, cluster }) => {

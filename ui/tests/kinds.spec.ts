@@ -1,11 +1,8 @@
 // Shared locks, permits, several locks at once, transfers and closures, wherever the page shows locks.
-import type { Page } from "@playwright/test";
 import type { ClosuresBody } from "../src/api/types";
 import { Native } from "./fixtures/native";
 import { expectFitsPhone, PHONE } from "./fixtures/phone";
-import { expect, screens, test } from "./fixtures/test";
-
-const rowsOf = (page: Page, name: string) => page.getByRole("table", { name }).locator(".body .row");
+import { expect, rowsOf, screens, test } from "./fixtures/test";
 
 // Other tests have the same cluster, and every view shows its closures.
 test.afterEach(async ({ cluster }) => {
@@ -52,6 +49,7 @@ test("force release ends the lease of one reader, and the others stay", async ({
   await dialog.getByLabel("Type the token").fill(String(stuck.fencingToken));
   await dialog.getByLabel("Reason").fill("stuck");
   await dialog.getByRole("button", { name: "End this lease" }).click();
+  await expect(dialog).toContainText("readers waits for reader-2");
   await dialog.getByRole("button", { name: "Close" }).click();
   await expect(holders).toHaveText([/reader-1/, /reader-3/, /reader-4/]);
   await expect(page.locator("dialog:has(#force-title)")).toHaveCount(0);

@@ -37,6 +37,12 @@ test("few rows exist while ten thousand locks are scrolled", async ({ page, clus
   await expect(rows.filter({ hasText: "many/09999" })).toBeFocused();
   await expect(page.locator("[data-count]")).toHaveText("10\u2009000 locks");
 
+  await expect(rows.filter({ hasText: "many/09999" })).toBeInViewport({ ratio: 0.9 });
+  await page.keyboard.press("Enter");
+  await expect(page.locator("h1")).toHaveText("many/09999");
+  await page.goBack();
+  await expect(rows.filter({ hasText: "many/09999" })).toBeFocused();
+
   expect(await scroll(box)).toBeLessThan(ROWS_MAX);
 
   await page.goto(`${cluster.url(0)}/#/locks?prefix=many/00`);
@@ -47,6 +53,28 @@ test("few rows exist while ten thousand locks are scrolled", async ({ page, clus
   await page.goto(`${cluster.url(0)}/#/cluster`);
   await expect(page.locator(".tile[href='#/locks'] .value")).toHaveText("more than 1\u2009000");
 });
+
+for (const width of [1280, 390]) {
+  test(`at ${width} px, going back from a lock returns to its row, also after the list has changed`, async ({ page, cluster }) => {
+    const native = await Native.open(cluster);
+    const names = Array.from({ length: 300 }, (_, index) => `back-${width}/${String(index).padStart(3, "0")}`);
+    await native.hold(names, (index) => `worker-${"long-".repeat(index % 20)}`);
+    await page.setViewportSize({ width, height: 800 });
+    await page.goto(`${cluster.url(0)}/#/locks?prefix=back-${width}/`);
+    await expect(page.locator("[data-count]")).toHaveText("300 locks");
+    await page.locator(".rows .body .row").first().focus();
+    for (let key = 0; key < 60; key += 1) await page.keyboard.press("j");
+    const link = page.getByRole("link", { name: `back-${width}/058` });
+    await expect(link).toBeInViewport({ ratio: 0.9 });
+    await link.click();
+    await expect(page.locator("h1")).toHaveText(`back-${width}/058`);
+    await native.hold(Array.from({ length: 40 }, (_, index) => `back-${width}/00-${index}`), () => "newcomer");
+    await page.goBack();
+    await expect(link).toBeInViewport({ ratio: 0.9 });
+    await expect(page.locator(".rows .body .row", { has: link })).toBeFocused();
+    native.close();
+  });
+}
 
 test("a lock that appears in the middle of the list is shown there", async ({ page, cluster }) => {
   await cluster.acquire("middle/a", "worker-1");

@@ -40,10 +40,7 @@ test("on a phone the list of locks shows who has each, for how long, and how man
   await cluster.acquire("phone/b", "worker-7");
   await page.goto(`${cluster.url(0)}/#/locks?prefix=phone/b`);
   const cells = page.locator(".rows .body .row").first().locator("span[role=cell]:visible");
-  await expect(cells).toHaveCount(4);
-  await expect(cells.nth(1)).toHaveText("worker-7");
-  await expect(cells.nth(2)).toHaveText(/\d+ m \d+ s/);
-  await expect(cells.nth(3)).toHaveText("0");
+  await expect(cells).toHaveText(["phone/b", "worker-7", /^\d+$/, /^\d+ m \d+ s$/, / s$/, "0"]);
 });
 
 test("on a phone long names are shown in full, wherever they differ", async ({ page, cluster }) => {

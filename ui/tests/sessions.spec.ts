@@ -50,16 +50,21 @@ test("a session leads to its locks, a lock to its session, and the session ends 
   const end = dialog.getByRole("button", { name: "End this session" });
   await expect(end).toBeDisabled();
   await dialog.getByLabel("Reason").fill("host importer-7 is gone");
+  await expect(dialog).toContainText(/frees\s*session\/a, session\/b/);
   await end.click();
+  await expect(dialog.getByRole("status")).toContainText(/session\/a waits for importer-7.*session\/b waits for importer-7/);
+  await expect(cluster.acquire("session/a", "importer-9")).rejects.toThrow("409");
+  await dialog.getByLabel("known to be dead").check();
+  await dialog.getByRole("button", { name: "Pass on now" }).click();
   await expect(dialog).toContainText("The session was ended");
   await dialog.getByRole("button", { name: "Close" }).click();
   await expect(page.locator(".empty")).toContainText("This session has ended");
+  expect((await cluster.status("session/b")).lockDelayMs).toBeUndefined();
   expect([(await cluster.status("session/a")).held, (await cluster.status("session/c")).held]).toEqual([false, true]);
 
   await page.goto(`${cluster.url(0)}/#/lock/session%2Fa`);
   await page.getByRole("button", { name: "Read the audit log" }).click();
-  const newest = page.getByRole("table", { name: "Audit log" }).locator(".body .row").first();
-  await expect(newest).toContainText(`host importer-7 is gone · session ${id}`);
+  await expect(page.getByRole("table", { name: "Audit log" })).toContainText(new RegExp(`host importer-7 is gone.* · session ${id}`));
   // The browser logs the answer for a session that is gone.
   complaints.splice(0, Infinity, ...complaints.filter((complaint) => !complaint.includes("status of 409")));
 });

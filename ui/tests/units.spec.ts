@@ -5,6 +5,7 @@ import type { ClusterNode, ListBody } from "../src/api/types";
 import { parse, series } from "../src/metrics/text";
 import { quantileOf } from "../src/metrics/history";
 import { duration, plain, quoted, seconds, short } from "../src/parts/words";
+import { withNewest, withOlder } from "../src/state/audit";
 import { isAfter, Pages } from "../src/state/pages";
 import { headlines, service } from "../src/state/service";
 
@@ -39,6 +40,17 @@ test("names are in the order of their bytes", () => {
   expect(isAfter("a", "a")).toBe(false);
   // JavaScript's own order has these two the other way round.
   expect(isAfter("\u{1f512}", "\uff21")).toBe(true);
+});
+
+test("the audit log's newest page joins the known records, and replaces them where some would be missing between", () => {
+  const page = (newest: number, oldest: number) => {
+    const records = Array.from({ length: newest - oldest + 1 }, (_, index) => ({ kind: "granted", wallTime: "", at: `${newest - index}.0` }));
+    return { body: { records, revision: 1, ...(oldest > 1 ? { next: `${oldest}.0` } : {}) }, sentAt: 0 };
+  };
+  const known = withOlder(withNewest(null, page(150, 51)), "51.0", page(50, 1).body);
+  expect(withNewest(known, page(160, 61))).toMatchObject({ records: page(160, 1).body.records, next: undefined });
+  expect(withNewest(known, page(400, 301))).toMatchObject({ records: page(400, 301).body.records, next: "301.0" });
+  expect(withOlder(known, "51.0", page(50, 1).body)).toBe(known);
 });
 
 test("a quantile lies within its bucket", () => {
@@ -85,10 +97,10 @@ test("the first line says what the nodes that are up mean for locks", () => {
   expect(service({ agreement: "quorum", nodes: [...nodes("+++"), ...nodes("-", "learner")] }).level).toBe("good");
 });
 
-test("a reason of a later release is shown, and a missing leader is told in the given words", () => {
+test("a reason of a later release is shown, and so is the reason for a missing leader", () => {
   const body = { agreement: "quorum", nodes: [] };
   const verdict = { granting: false, reasons: [{ code: "new", message: "any words" }], warnings: [] };
-  expect(headlines({ ...body, verdict })).toMatchObject([{ level: "bad", text: "No lock is granted: any words." }]);
+  expect(headlines({ ...body, verdict }, "No leader")).toMatchObject([{ level: "bad", text: "No lock is granted: any words." }]);
   const leaderless = { ...verdict, reasons: [{ code: "no_leader", message: "no node leads" }] };
-  expect(headlines({ ...body, verdict: leaderless }, "No leader.")).toMatchObject([{ level: "bad", text: "No leader." }]);
+  expect(headlines({ ...body, verdict: leaderless }, "No leader")).toMatchObject([{ level: "bad", text: "No leader: no node leads." }]);
 });

@@ -43,7 +43,7 @@ pub(crate) fn screens(repo: &Repo) -> anyhow::Result<()> {
 
 /// Exactly what the lock file says; no script of a package runs.
 fn install(repo: &Repo) -> anyhow::Result<()> {
-    programs::provide_all(&["node", "npm", "/usr/bin/chromium"])?;
+    programs::provide_all(&["node", "npm", "/usr/bin/chromium", "/usr/sbin/haproxy"])?;
     npm(repo, &["ci", "--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline"])
 }
 

@@ -53,8 +53,26 @@ export function sendWithEveryCall(token: string | null): void {
   bearer = token === null ? {} : { authorization: `Bearer ${token}` };
 }
 
-export function lockPath(resource: string, rest = ""): string {
-  return `locks/${encodeURIComponent(resource)}${rest}`;
+let onUnauthenticated = () => {};
+
+/** `notice` is called for each answer that says that the node doesn't know who asks. */
+export function whenUnauthenticated(notice: () => void): void {
+  onUnauthenticated = notice;
+}
+
+export function lockPath(resource: string, rest = "", parameters: Record<string, string> = {}): string {
+  return resourcePath("locks", resource, rest, parameters);
+}
+
+export function jobPath(resource: string): string {
+  return resourcePath("jobs", resource, "", {});
+}
+
+/** A browser removes the segments `.` and `..` from a path, however they are encoded. So these two names go into the query. */
+function resourcePath(start: string, resource: string, rest: string, parameters: Record<string, string>): string {
+  const isDots = resource === "." || resource === "..";
+  const query = String(new URLSearchParams(isDots ? { resource, ...parameters } : parameters));
+  return `${start}/${isDots ? "-" : encodeURIComponent(resource)}${rest}${query && `?${query}`}`;
 }
 
 /** The header that sends a request to one cell. A valid name needs no encoding, and the node refuses any other. */
@@ -106,6 +124,10 @@ async function read<T>(response: Response, sentAt: number): Promise<Answer<T>> {
   } catch {
     throw new Unanswered(`the response (status ${response.status}) isn't JSON, so it may come from a proxy`);
   }
-  if (!response.ok) throw new Refusal(response.status, body as Problem);
+  if (!response.ok) {
+    const refusal = new Refusal(response.status, body as Problem);
+    if (refusal.isUnauthenticated) onUnauthenticated();
+    throw refusal;
+  }
   return { body: body as T, sentAt, cell: response.headers.get("kunci-cell") ?? undefined };
 }

@@ -5,6 +5,8 @@ import type { LockEvent, Problem } from "./types";
 export interface Listener {
   /** The stream is open. */
   opened(): void;
+  /** The stream has read up to here. */
+  reached(position: Position): void;
   events(batch: LockEvent[]): void;
   /** It ended, and is tried again after a moment. */
   interrupted(why: string): void;
@@ -26,9 +28,9 @@ interface Filter {
   cell: string | undefined;
 }
 
-/** Follows the events from now on, until `signal`. */
-export async function follow(filter: Filter, listener: Listener, signal: AbortSignal): Promise<void> {
-  const position: Position = { after: null, cluster: null };
+/** Follows the events after `start`, or else from now on, until `signal`. */
+export async function follow(filter: Filter, start: Position | undefined, listener: Listener, signal: AbortSignal): Promise<void> {
+  const position: Position = { after: null, cluster: null, ...start };
   while (!signal.aborted) {
     let pause = AGAIN_AFTER_MS;
     try {
@@ -57,7 +59,7 @@ class Lost extends Error {
 }
 
 /** Where the next stream continues, however the last one ended. */
-interface Position {
+export interface Position {
   /** The last id: a revision, or a cursor if the events are of several cells. */
   after: string | null;
   /** An id means something in the history of one cluster only. */
@@ -92,6 +94,7 @@ async function once({ prefix, cell }: Filter, position: Position, listener: List
       const batch: LockEvent[] = [];
       for (const message of parser.take(value)) {
         position.after = message.id ?? position.after;
+        if (message.id !== null) listener.reached({ ...position });
         if (message.data === "") continue;
         if (ENDS.includes(message.event)) {
           listener.events(batch);

@@ -27,6 +27,15 @@ export interface ClosuresBody {
   revision: number;
 }
 
+/** A holder whose lease was ended by force, and who may still be working. */
+export interface ForcedHolder {
+  resource: string;
+  holder: string;
+  fencingToken: number;
+  /** The lock passes on by then at the latest. */
+  remainingMs: number;
+}
+
 export interface Listed {
   resource: string;
   held: boolean;
@@ -51,6 +60,7 @@ export interface Listed {
   permitsUsed?: number;
   permitsOf?: number;
   closure?: Closure;
+  forced?: ForcedHolder[];
   cell?: string;
 }
 
@@ -67,6 +77,10 @@ export interface Holder {
 export interface StatusBody extends Listed {
   /** The oldest 100 at most; left out for an exclusive lock. */
   holders?: Holder[];
+  /** Of a lease that has several locks. */
+  resourceCount?: number;
+  /** Those of its other locks that the user may read. */
+  otherResources?: string[];
   revision: number;
 }
 
@@ -109,7 +123,7 @@ export interface Detailed extends Moded {
 
 export interface LockEvent extends Scope, Detailed {
   revision: number;
-  clusterTimeMs: number;
+  wallTime?: string;
   owner?: string;
   fencingToken?: number;
 }
@@ -117,7 +131,6 @@ export interface LockEvent extends Scope, Detailed {
 export interface HistoryBody {
   resource: string;
   events: LockEvent[];
-  clusterTimeMs: number;
   revision: number;
 }
 
@@ -262,6 +275,8 @@ export interface PolicyBody {
 
 export interface AuditRecord extends Detailed {
   wallTime: string;
+  /** `index.number` in the replicated log, if it comes from there. */
+  at?: string;
   action?: string;
   outcome?: string;
   owner?: string;
@@ -277,11 +292,10 @@ export interface AuditBody {
   revision: number;
 }
 
+/** The answer to a forced release, and to the forced end of a session. */
 export interface ForcedBody {
-  released: boolean;
-  holder: string;
-  fencingToken: number;
-  revision: number;
+  /** Left out once every lock has passed on. */
+  waitsFor?: ForcedHolder[];
 }
 
 /** Some rights, for a scope. */

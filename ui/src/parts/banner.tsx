@@ -20,10 +20,9 @@ export function Banner() {
   );
 }
 
-/** The same page at the other members. */
+/** The same page at the other members that are up. */
 function Elsewhere() {
-  const healthy = others.value.filter((node) => node.healthy);
-  const links = (healthy.length > 0 ? healthy : others.value).flatMap((node) => {
+  const links = others.value.flatMap((node) => {
     const link = dashboardOf(node);
     return link ? [{ id: node.id, link }] : [];
   });

@@ -2,11 +2,11 @@
 import { ownCell } from "../state/cells";
 import { cluster, denied, OLD_MS, outage, silentMs } from "../state/cluster";
 import { route } from "../state/route";
-import { logOut, who } from "../state/session";
+import { awaitsSession, hasLoggedIn, logOut, needsLogin, who } from "../state/session";
 import { choose, theme, type Theme } from "../state/theme";
 import { helpIsOpen, views } from "./keys";
 import { Foreign } from "./text";
-import { cellLabel, duration, plain } from "./words";
+import { cellLabel, duration } from "./words";
 
 const THEMES: Theme[] = ["system", "light", "dark"];
 
@@ -19,10 +19,10 @@ export function TopBar() {
       <a class="name" href="#/cluster">
         kunci
       </a>
-      {!denied.value?.isUnauthenticated && (
+      {!needsLogin.value && (
         <nav aria-label="Views">
-          {views.value.map(({ key, to, name }) => (
-            <a key={to} href={to} title={`key ${key}`} {...(to === `#/${view}` ? { "aria-current": "page" as const } : {})}>
+          {views.value.map(({ key, view: own, to, name }) => (
+            <a key={key} href={to} title={`key ${key}`} {...(own === view ? { "aria-current": "page" as const } : {})}>
               {name}
             </a>
           ))}
@@ -67,15 +67,18 @@ function Here() {
 /** Who looks at the page, and the way out. Who has proven nothing may log in where that will be needed. */
 function Who() {
   const me = who.value;
-  if (!me) return null;
-  if (me.caller === undefined) return me.mode === "trial" ? <a href="#/login">Log in</a> : null;
+  if (needsLogin.value) return null;
+  if (me && me.caller === undefined) return me.mode === "trial" ? <a href="#/login">Log in</a> : null;
   return (
     <>
-      <span class="who wide" title="The name that this cluster knows you by">
-        <Foreign text={me.caller} />
-      </span>
-      {me.by === "session" && (
-        <button type="button" class="quiet" title={`logged in as ${plain(me.caller)}`} onClick={() => void logOut()}>
+      {me && (
+        <span class="who wide" title="The name that this cluster knows you by">
+          <Foreign text={me.caller ?? ""} />
+        </span>
+      )}
+      {/* Without a leader, no node says who the user is. */}
+      {(me?.by === "session" || (!me && hasLoggedIn()) || awaitsSession.value) && (
+        <button type="button" class="quiet" onClick={() => void logOut()}>
           Log out
         </button>
       )}

@@ -21,7 +21,7 @@ export function Details({ of, first = [] }: { of: Detailed; first?: (string | un
     of.mode !== undefined && modeWords(of),
     of.ttlMs !== undefined && of.ttlMs !== WITHOUT_END_MS && `for ${duration(of.ttlMs)}`,
     of.fenceEpoch !== undefined && `fence epoch ${of.fenceEpoch}`,
-    of.closedMs !== undefined && !isOfRun && `closed${closedFor}`,
+    of.closedMs !== undefined && !isOfRun && (of.kind === "forced" ? `waits up to ${duration(of.closedMs)} for the holder` : `closed${closedFor}`),
     of.closure !== undefined && `id ${of.closure}`,
     of.sessionId !== undefined && `session ${of.sessionId}`,
   ].filter((part): part is string => Boolean(part));

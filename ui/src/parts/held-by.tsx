@@ -23,6 +23,7 @@ export function HeldBy({ lock }: { lock: Listed }) {
           {count(lock.permitsUsed ?? 0)} of {count(lock.permitsOf)} permits
         </span>
       )}
+      {lock.forced && <span class="state bad">forced</span>}
       <Holders lock={lock} />
     </span>
   );
@@ -60,6 +61,7 @@ function Several({ lock }: { lock: Listed }) {
 }
 
 function Nobody({ lock }: { lock: Listed }) {
+  if (lock.forced) return <Foreign text={`waits for ${lock.forced.map((one) => one.holder).join(", ")} to let go`} />;
   if (lock.closure) return <Foreign text={lock.closure.reason} />;
   if (lock.done) return <span class="state good">done</span>;
   return <span class="dim">{lock.lockDelayMs === undefined ? "nobody" : "closed after its last lease"}</span>;

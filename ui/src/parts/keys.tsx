@@ -2,20 +2,31 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { computed, signal } from "@preact/signals";
 import { ownCell } from "../state/cells";
+import { cluster } from "../state/cluster";
+import { allowedUrl } from "../state/rights";
 import { go } from "../state/route";
+import { who } from "../state/session";
+import { Foreign } from "./text";
 
 const VIEWS = [
-  { key: "1", to: "#/cluster", name: "Cluster" },
-  { key: "2", to: "#/locks", name: "Locks" },
-  { key: "3", to: "#/hot", name: "Hot" },
-  { key: "4", to: "#/expiring", name: "Expiring" },
-  { key: "5", to: "#/events", name: "Events" },
-  { key: "6", to: "#/rates", name: "Rates" },
-  { key: "7", to: "#/sessions", name: "Sessions" },
-  { key: "8", to: "#/jobs", name: "Jobs" },
-];
+  { view: "cluster", name: "Cluster" },
+  { view: "locks", name: "Locks" },
+  { view: "hot", name: "Hot" },
+  { view: "expiring", name: "Expiring" },
+  { view: "events", name: "Events" },
+  { view: "rates", name: "Rates" },
+  { view: "sessions", name: "Sessions" },
+  { view: "jobs", name: "Jobs" },
+  { view: "cells", name: "Cells" },
+] as const;
 
-export const views = computed(() => (ownCell.value === undefined ? VIEWS : [...VIEWS, { key: "9", to: "#/cells", name: "Cells" }]));
+/** The menu: the views that the user's rights allow. A view has the same key for everybody. */
+export const views = computed(() =>
+  VIEWS.flatMap(({ view, name }, index) => {
+    const to = view === "cells" && ownCell.value === undefined ? null : allowedUrl(view);
+    return to === null ? [] : [{ key: String(index + 1), view, to, name }];
+  }),
+);
 
 export const helpIsOpen = signal(false);
 
@@ -26,7 +37,10 @@ export function listen(): void {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
     if (typing) {
       // Out of the field and into what was found.
-      if (event.key === "Escape" && target instanceof HTMLInputElement && target.matches("[data-search]")) firstRow();
+      if (event.key === "Escape" && target instanceof HTMLInputElement && target.matches("[data-search]")) {
+        target.blur();
+        firstRow();
+      }
       return;
     }
     const view = views.value.find((one) => one.key === event.key);
@@ -50,7 +64,7 @@ function firstRow(): void {
 /** To the field of this view, or of the locks. */
 function search(): void {
   const field = () => document.querySelector<HTMLInputElement>("[data-search]");
-  if (!field()) go("#/locks");
+  if (!field()) go(allowedUrl("locks") ?? "#/locks");
   // After the view is rendered, and before the next key.
   queueMicrotask(() => {
     field()?.focus();
@@ -74,7 +88,8 @@ export function Help() {
     if (open) dialog.current?.showModal();
   }, [open]);
   if (!open) return null;
-  const digits = [`1 … ${views.value.length}`, "switch to a view, in the order of the menu"];
+  const digits = ["digits", views.value.map(({ key, name }) => `${key}\u00a0${name}`).join(", ")];
+  const [caller, clusterId] = [who.value?.caller, cluster.value.answer?.body.clusterId];
   return (
     <dialog ref={dialog} onClose={() => (helpIsOpen.value = false)} aria-labelledby="help-title">
       <form method="dialog">
@@ -87,6 +102,14 @@ export function Help() {
             </div>
           ))}
         </dl>
+        <p class="dim">
+          {clusterId && `This is cluster ${clusterId}. `}
+          {caller !== undefined && (
+            <>
+              It knows you as <Foreign text={caller} />.
+            </>
+          )}
+        </p>
         <div class="buttons">
           <button type="submit">Close</button>
         </div>

@@ -60,7 +60,7 @@ export function Plot({ title, about, times, lines, form }: PlotProps) {
   const isEmpty = lines.every((line) => line.points.every((point) => point === null));
   return (
     <section class="plot" aria-label={title}>
-      <h2 title={about}>{title}</h2>
+      <h2>{title}</h2>
       <ul class="legend">
         {lines.map((line, index) => {
           const value = line.points[at];
@@ -73,6 +73,7 @@ export function Plot({ title, about, times, lines, form }: PlotProps) {
       </ul>
       <div class="canvas" ref={box} aria-hidden="true" hidden={isEmpty} />
       {isEmpty && <Empty>No data since this page was opened.</Empty>}
+      <p class="about dim">{about}</p>
     </section>
   );
 }

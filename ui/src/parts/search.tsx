@@ -27,6 +27,8 @@ export function Search({ to, prefix }: { to: (prefix: string) => string; prefix:
         spellcheck={false}
         autocomplete="off"
         onInput={(event) => setText(event.currentTarget.value)}
+        // Escape leaves the field. A browser would also empty it.
+        onKeyDown={(event) => event.key === "Escape" && event.preventDefault()}
       />
     </label>
   );

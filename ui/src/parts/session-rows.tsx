@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import type { Answer } from "../api/call";
 import type { SessionsBody } from "../api/types";
+import { allowedUrl } from "../state/rights";
 import { toSession } from "../state/route";
 import { FederatedRows } from "./federated-rows";
 import { Elapsed, Foreign, Remaining } from "./text";
@@ -22,9 +23,13 @@ export function SessionRows({ answer, ...more }: SessionRowsProps) {
     const session = sessions[index];
     if (!session || !answer) return [];
     return [
-      <a href={toSession(session.sessionId, from(index))} tabIndex={-1}>
-        {session.sessionId}
-      </a>,
+      allowedUrl("sessions") === null ? (
+        session.sessionId
+      ) : (
+        <a href={toSession(session.sessionId, from(index))} tabIndex={-1}>
+          {session.sessionId}
+        </a>
+      ),
       <Foreign text={session.owner} />,
       <Foreign text={clientName(session)} />,
       count(session.leaseCount),

@@ -2,15 +2,16 @@
 import type { ComponentChildren } from "preact";
 import { toLock } from "../state/route";
 import { now } from "../state/clock";
-import { duration, plain, WITHOUT_END_MS } from "./words";
+import { duration, plain, utc, WITHOUT_END_MS } from "./words";
 
 /** A text that somebody else chose: kept apart from what is around it, whatever its direction. */
 export function Foreign({ text }: { text: string }) {
-  return (
-    <bdi class="foreign" title={plain(text)}>
-      {plain(text)}
-    </bdi>
-  );
+  return text === "" ? null : <bdi class="foreign">{plain(text)}</bdi>;
+}
+
+/** When something has happened, by the clock of the node that led then. */
+export function Moment({ at }: { at: string | undefined }) {
+  return at === undefined ? <span class="dim">unknown</span> : <time dateTime={at}>{utc(at)}</time>;
 }
 
 /** `host:port`. On a narrow screen the host may wrap anywhere, but the port stays in one piece. */
@@ -27,7 +28,7 @@ export function Address({ text }: { text: string }) {
 /** In a table's row the keys are on the row, and so not on its link. */
 export function LockLink({ resource }: { resource: string }) {
   return (
-    <a href={toLock(resource)} title={plain(resource)} tabIndex={-1}>
+    <a href={toLock(resource)} tabIndex={-1}>
       <bdi>{plain(resource)}</bdi>
     </a>
   );

@@ -8,7 +8,7 @@ import { OLD_MS } from "../state/cluster";
 import type { Polled } from "../state/poll";
 import { who } from "../state/session";
 import { CellChoice, ServingCells, type CellScope } from "./cell-choice";
-import { count, duration, quoted } from "./words";
+import { duration, quoted } from "./words";
 
 interface Seen {
   polled: Polled<object & { revision?: number; cursor?: string }>;
@@ -26,7 +26,7 @@ export function Freshness({ polled, everyMs }: Seen) {
   const revision = answer.body.cursor === undefined ? answer.body.revision : undefined;
   return (
     <span class={`fresh ${old ? "bad" : ""}`} data-old={old}>
-      {revision !== undefined && `revision ${count(revision)} · `}
+      {revision !== undefined && `revision ${revision} · `}
       {old ? `${duration(age)} old` : "live"}
     </span>
   );

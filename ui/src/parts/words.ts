@@ -18,9 +18,14 @@ export function duration(ms: number): string {
   return `${Math.floor(left / DAY)} d ${Math.floor((left % DAY) / HOUR)} h`;
 }
 
-/** Time of day, on this browser's clock. */
+/** `2026-11-30 05:00:03 UTC`, of a time in RFC 3339. Every time on the page is in UTC, as in the audit log and the nodes' logs. */
+export function utc(time: string): string {
+  return `${time.replace("T", " ").slice(0, 19)} UTC`;
+}
+
+/** The time of day in UTC, for the axis of a plot. */
 export function clockTime(at: Date): string {
-  return at.toTimeString().slice(0, 8);
+  return at.toISOString().slice(11, 19);
 }
 
 function two(value: number): string {

@@ -87,7 +87,7 @@ export const findings = computed<Finding[]>(() => {
   if (!answer) return found;
   const body = answer.body;
   const since = Math.max(0, Math.floor((now.value - (leaderlessSince.value ?? now.value)) / 1000));
-  found.push(...headlines(body, `No leader for ${since} s, as far as this node knows: locks can't be read, granted or renewed here.`));
+  found.push(...headlines(body, `No leader for ${since} s, so no lock is read, granted or renewed here`));
   if (isBestEffort(body)) {
     const text = "Best effort: this cluster serves without a quorum, so a lock may get two holders when a node dies or the network splits.";
     found.push({ level: "warn", text });
@@ -112,10 +112,10 @@ function federationFindings(): Finding[] {
   return found;
 }
 
-/** The other members, for a way out when this one is in trouble. */
+/** The other members that were up when this one last answered, for a way out when this one is in trouble. */
 export const others = computed<ClusterNode[]>(() => {
   const body = cluster.value.answer?.body;
-  return body?.nodes.filter((node) => node.id !== body.nodeId) ?? [];
+  return body?.nodes.filter((node) => node.id !== body.nodeId && node.healthy) ?? [];
 });
 
 /** The dashboard of a node; null for an address that isn't `host:port`, which comes from the cluster and may be anything. */

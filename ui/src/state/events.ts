@@ -1,63 +1,87 @@
-// The last events of the stream, for as long as the view is open.
-import { useEffect, useState } from "preact/hooks";
-import { follow } from "../api/stream";
+// The events since the view was opened. Another filter, or going back to the view, reads them again from that moment.
+import { useEffect, useRef, useState } from "preact/hooks";
+import { follow, type Position } from "../api/stream";
 import type { LockEvent } from "../api/types";
-import { chosenCell } from "./cells";
+import { chosenCell, ownCell } from "./cells";
+import { Remembered } from "./remembered";
+import { entry } from "./route";
 
 /** More than anybody reads; older ones are in each lock's history. */
-const KEPT = 2_000;
+export const KEPT = 2_000;
 /** Events are shown in steps, however fast they come. */
 const STEP_MS = 250;
 
-export interface Arrived extends LockEvent {
-  /** When it came, by this browser's clock. */
-  at: Date;
+/** A place in the list at which events are missing. */
+export interface Gap {
+  id: number;
+  why: string;
 }
 
 export interface Followed {
   /** Newest first. */
-  events: Arrived[];
-  /** How many came since the view was opened. */
+  rows: (LockEvent | Gap)[];
+  /** How many events came since the view was opened. */
   seen: number;
   state: "opening" | "open" | "interrupted";
-  /** Why it was interrupted, or what was lost. */
+  /** Why it was interrupted. */
   note: string;
 }
 
-const NOTHING: Followed = { events: [], seen: 0, state: "opening", note: "" };
+const NOTHING: Followed = { rows: [], seen: 0, state: "opening", note: "" };
 
-export function useEvents(prefix: string, paused: boolean): Followed {
-  const [shown, setShown] = useState<Followed>(NOTHING);
-  useEffect(() => setShown(NOTHING), [prefix]);
+/** Where the stream was when the view was opened. */
+interface Start {
+  position: Position;
+  prefix: string;
+}
+
+const starts = new Remembered<Start>();
+let gaps = 0;
+
+function gap(why: string): Gap {
+  return { id: (gaps += 1), why };
+}
+
+export function useEvents(prefix: string): Followed {
+  const [shown, setShown] = useState({ prefix, ...NOTHING });
+  const start = useRef<Start | undefined>(undefined);
+  const key = String(entry.value);
   useEffect(() => {
-    if (paused) return undefined;
     const end = new AbortController();
-    let arrived: Arrived[] = [];
+    let now = NOTHING;
+    const begin = (at: Start | undefined) => {
+      start.current = at;
+      if (at) starts.set(key, at);
+    };
+    begin(starts.get(key) ?? start.current);
+    // Another prefix may belong to other cells, in which the old position means nothing.
+    if (start.current && start.current.prefix !== prefix && ownCell.value !== undefined && chosenCell === undefined) {
+      begin(undefined);
+      now = { ...now, rows: [gap("Events from before this filter was set aren't shown.")] };
+    }
+    const show = (change: Partial<Followed> = {}) => setShown({ prefix, ...(now = { ...now, ...change }) });
+    let isShown = true;
+    const add = (rows: Followed["rows"], count: number) => {
+      now = { ...now, rows: [...rows.slice(-KEPT).reverse(), ...now.rows].slice(0, KEPT), seen: now.seen + count };
+      isShown = false;
+    };
     const timer = setInterval(() => {
-      if (arrived.length === 0) return;
-      const batch = arrived;
-      arrived = [];
-      setShown((before) => ({
-        ...before,
-        events: [...batch.slice(-KEPT).reverse(), ...before.events].slice(0, KEPT),
-        seen: before.seen + batch.length,
-      }));
+      if (!isShown) show();
+      isShown = true;
     }, STEP_MS);
-    const tell = (change: Partial<Followed>) => setShown((before) => ({ ...before, ...change }));
+    show();
     void follow(
       { prefix, cell: chosenCell },
+      start.current?.position,
       {
-        opened: () => tell({ state: "open" }),
-        events: (batch) => {
-          const at = new Date();
-          for (const event of batch) arrived.push({ ...event, at });
-          if (arrived.length > 2 * KEPT) arrived = arrived.slice(-KEPT);
-        },
-        interrupted: (note) => tell({ state: "interrupted", note }),
-        gap: (why) => tell({ state: "interrupted", note: `some events were missed: ${why}` }),
+        opened: () => show({ state: "open" }),
+        reached: (position) => start.current ?? begin({ position, prefix }),
+        events: (batch) => add(batch, batch.length),
+        interrupted: (note) => show({ state: "interrupted", note }),
+        gap: (why) => add([gap(`Some events were missed here: ${why}`)], 0),
         otherHistory: (why) => {
-          arrived = [];
-          setShown({ ...NOTHING, state: "interrupted", note: `this node now belongs to a different cluster, so the list starts again: ${why}` });
+          begin(undefined);
+          show({ ...NOTHING, rows: [gap(`This node now belongs to a different cluster, so the list starts again: ${why}`)] });
         },
       },
       end.signal,
@@ -65,9 +89,7 @@ export function useEvents(prefix: string, paused: boolean): Followed {
     return () => {
       end.abort();
       clearInterval(timer);
-      // Until the next one is open.
-      tell({ state: "opening" });
     };
-  }, [prefix, paused]);
-  return shown;
+  }, [prefix, key]);
+  return shown.prefix === prefix ? shown : NOTHING;
 }

@@ -1,5 +1,5 @@
 // Every view has a URL: `#/locks?prefix=orders/`, `#/lock/orders%2F42`.
-import { computed, signal } from "@preact/signals";
+import { batch, computed, signal } from "@preact/signals";
 
 /** Which jobs are listed. */
 export interface JobFilter {
@@ -18,9 +18,21 @@ export type Route =
   | { view: "nowhere"; path: string };
 
 const hash = signal(location.hash);
-addEventListener("hashchange", () => {
-  hash.value = location.hash;
-});
+/** Names the current entry of the browser's history, so that a view can return to where the user has left it. */
+export const entry = signal(currentEntry());
+addEventListener("hashchange", arrive);
+
+function arrive(): void {
+  batch(() => {
+    hash.value = location.hash;
+    entry.value = currentEntry();
+  });
+}
+
+function currentEntry(): number {
+  if (typeof history.state !== "number") history.replaceState(Math.random(), "");
+  return history.state as number;
+}
 
 export const route = computed<Route>(() => parse(hash.value));
 
@@ -32,11 +44,14 @@ export const firstPage = computed(() => {
 });
 
 export function parse(text: string): Route {
-  const [path = "", query = ""] = text.replace(/^#/, "").split("?", 2);
+  // These two views have no parameters, so a typed name may have any character.
+  const [, named, name = ""] = /^#\/(lock|job)\/(.+)$/s.exec(text) ?? [];
+  if (named === "lock" || named === "job") return { view: named, resource: decoded(name) };
+  const [, view, rest, query = ""] = /^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/s.exec(text) ?? [];
+  if (rest && view !== "session") return { view: "nowhere", path: text };
   const prefix = new URLSearchParams(query).get("prefix") ?? "";
   const after = new URLSearchParams(query).get("after") ?? "";
   const cell = new URLSearchParams(query).get("cell") || undefined;
-  const [, view = "", rest] = path.split("/", 3);
   switch (view) {
     case "":
     case "cluster":
@@ -52,11 +67,6 @@ export function parse(text: string): Route {
       return { view, prefix };
     case "jobs":
       return { view, filter: { prefix, attention: new URLSearchParams(query).get("attention") === "true" }, after };
-    case "job":
-    case "lock": {
-      const resource = decoded(rest ?? "");
-      return resource ? { view, resource } : { view: "nowhere", path: text };
-    }
     case "sessions":
       return { view, after };
     case "session":
@@ -66,12 +76,15 @@ export function parse(text: string): Route {
   }
 }
 
+/** A `%` that encodes nothing stays as it was typed. */
 function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return "";
-  }
+  return text.replace(/(%[0-9a-f]{2})+/gi, (encoded) => {
+    try {
+      return decodeURIComponent(encoded);
+    } catch {
+      return encoded;
+    }
+  });
 }
 
 export function toLock(resource: string): string {
@@ -96,7 +109,10 @@ export function toSession(id: string, cell: string | undefined): string {
   return `#/session/${id}${cell === undefined ? "" : `?${new URLSearchParams({ cell })}`}`;
 }
 
-export function toPrefix(view: "locks" | "events", prefix: string): string {
+/** The views that list what begins with a prefix. */
+export type PrefixView = "locks" | "events" | "jobs";
+
+export function toPrefix(view: PrefixView, prefix: string): string {
   return prefix ? `#/${view}?${new URLSearchParams({ prefix })}` : `#/${view}`;
 }
 
@@ -105,5 +121,5 @@ export function go(to: string, replace = false): void {
   if (replace) history.replaceState(null, "", to);
   else location.hash = to;
   // The browser tells of the change only later, maybe after the next key.
-  hash.value = location.hash;
+  arrive();
 }

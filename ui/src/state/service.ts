@@ -18,12 +18,15 @@ export function isLeaderless({ code }: Notice): boolean {
   return code === "no_leader" || code === "no_quorum";
 }
 
-/** The first lines about a cluster: each reason for which it grants no lock, or else how many nodes may fail. */
-export function headlines(body: Pick<ClusterBody, "verdict" | "agreement" | "nodes">, leaderless?: string): Finding[] {
+/**
+ * The first lines about a cluster: each reason for which it grants no lock, or else how many nodes may fail. The reason for a
+ * missing leader follows the words `leaderless`.
+ */
+export function headlines(body: Pick<ClusterBody, "verdict" | "agreement" | "nodes">, leaderless: string): Finding[] {
   const { granting, reasons } = body.verdict;
   if (granting) return [service(body)];
   return reasons.map((reason) => {
-    if (leaderless !== undefined && isLeaderless(reason)) return { level: "bad", text: leaderless, isOfThisNode: true };
+    if (isLeaderless(reason)) return { level: "bad", text: `${leaderless}: ${reason.message}.`, isOfThisNode: true };
     const advice = reason.code === "no_cluster" ? " `kunci cluster init` forms one with it." : "";
     return { level: "bad", text: `No lock is granted: ${reason.message}.${advice}`, isOfThisNode: reason.code === "removed" };
   });

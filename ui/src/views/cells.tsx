@@ -66,11 +66,11 @@ function CellTable({ cells }: { cells: Cell[] }) {
             <td>
               <span class={`state ${cell.state === "serving" ? "good" : "bad"}`}>{cell.state}</span> {cell.detail && <Foreign text={cell.detail} />}
             </td>
-            <td class="right">{known(cell.held)}</td>
-            <td class="right">{known(cell.waiters)}</td>
-            <td class="right">{cell.number}</td>
-            <td class="right">{known(cell.settingsRevision)}</td>
-            <td class="mono">
+            <td class="right" data-label="leases and keys">{known(cell.held)}</td>
+            <td class="right" data-label="waiters">{known(cell.waiters)}</td>
+            <td class="right" data-label="number">{cell.number}</td>
+            <td class="right" data-label="settings revision">{cell.settingsRevision ?? known(undefined)}</td>
+            <td class="mono" data-label="addresses">
               <Foreign text={cell.addresses.join(", ")} />
             </td>
           </tr>

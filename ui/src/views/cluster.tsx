@@ -10,6 +10,8 @@ import { cluster, dashboardOf, leaderChange } from "../state/cluster";
 import { EVERY_MS } from "../state/locks";
 import { PAGE } from "../state/pages";
 import { usePoll, type Polled } from "../state/poll";
+import { isAllowed, readsPrefix } from "../state/rights";
+import { parse } from "../state/route";
 import { headlines, warnings } from "../state/service";
 import { ClusterPolicy } from "./cluster-policy";
 
@@ -47,7 +49,7 @@ function Overview({ answer, error }: Polled<ClusterBody>) {
 
 /** The banner says this only of the page's own cell. */
 function Health({ body }: { body: ClusterBody }) {
-  return [...headlines(body, "This cell has no leader."), ...warnings(body)].map(({ level, text }) => (
+  return [...headlines(body, "This cell has no leader"), ...warnings(body)].map(({ level, text }) => (
     <p key={text} class={`note ${level}`}>
       {text}
     </p>
@@ -87,17 +89,17 @@ function NodeRow({ node, body, most }: { node: ClusterNode; body: ClusterBody; m
   const unknown = !node.healthy && node.appliedIndex === 0;
   return (
     <tr class={node.healthy ? "" : "down"} data-node={node.id} data-role={node.role} data-healthy={node.healthy}>
-      <td>
+      <td data-label="node">
         {node.id} {here && !remoteCell.value && <span class="tag">this node</span>}
       </td>
       <td>{node.role === "leader" ? <b class="leader">leader</b> : node.role}</td>
       <td>{node.healthy ? <span class="state good">up</span> : <span class="state bad">down</span>}</td>
-      <td class="mono">{link && (!here || remoteCell.value) ? <a href={link}><Address text={node.address} /></a> : <Address text={node.address || "unknown"} />}</td>
-      <td>{node.zone ? <Foreign text={node.zone} /> : <span class="dim">none</span>}</td>
-      <td class="right">{node.priority}</td>
-      <td class="right">{unknown ? <span class="dim">unknown</span> : count(node.appliedIndex)}</td>
-      <td class="right">{unknown ? <span class="dim">unknown</span> : count(most - node.appliedIndex)}</td>
-      <td>
+      <td class="mono" data-label="dashboard">{link && (!here || remoteCell.value) ? <a href={link}><Address text={node.address} /></a> : <Address text={node.address || "unknown"} />}</td>
+      <td data-label="zone">{node.zone ? <Foreign text={node.zone} /> : <span class="dim">none</span>}</td>
+      <td class="right" data-label="priority">{node.priority}</td>
+      <td class="right" data-label="applied index">{unknown ? <span class="dim">unknown</span> : count(node.appliedIndex)}</td>
+      <td class="right" data-label="lag">{unknown ? <span class="dim">unknown</span> : count(most - node.appliedIndex)}</td>
+      <td data-label="disk">
         <Disk node={node} here={here} />
       </td>
     </tr>
@@ -123,7 +125,7 @@ function Numbers({ body }: { body: ClusterBody }) {
   return (
     <>
       <div class="tiles">
-        <LocksTile />
+        {readsPrefix("") && <LocksTile />}
         <Tile label="leases (one per holder)" value={whole(last(gauge("kunci_leases")))} href="#/expiring" />
         <Tile label="waiters" value={whole(last(gauge("kunci_waiters")))} href="#/hot" />
         <Tile label="grants" value={perSecond(last(rate("kunci_events_total", { kind: "granted" })))} href="#/rates" />
@@ -174,7 +176,7 @@ function LocksTile() {
 
 function Tile({ label, value, href }: { label: string; value: string; href: string }) {
   return (
-    <a class="tile" href={href}>
+    <a class="tile" {...(isAllowed(parse(href)) ? { href } : {})}>
       <span class="label">{label}</span>
       <span class="value">{value}</span>
     </a>

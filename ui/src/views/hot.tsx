@@ -56,7 +56,8 @@ export function HotView() {
 }
 
 function Change({ by }: { by: number | null }) {
-  if (by === null || by === 0) return <span class="dim">{by === null ? "" : "±0"}</span>;
+  if (by === null) return null;
+  if (by === 0) return <span class="dim">±0</span>;
   return by > 0 ? <span class="warn">+{count(by)}</span> : <span class="good">−{count(-by)}</span>;
 }
 

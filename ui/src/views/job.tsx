@@ -1,10 +1,10 @@
 // One job: its schedule, and all that is known of its current run, its last success and its last failure.
-import { Refusal } from "../api/call";
+import { jobPath, Refusal } from "../api/call";
 import type { Job, JobRun } from "../api/types";
 import { Due, JobState, schedule } from "../parts/job";
 import { Elapsed, Empty, Fact, Foreign } from "../parts/text";
 import { View } from "../parts/view";
-import { cellLabel, count, duration } from "../parts/words";
+import { cellLabel, count, duration, utc } from "../parts/words";
 import { usePoll } from "../state/poll";
 import { toLock } from "../state/route";
 
@@ -18,7 +18,7 @@ const ATTENTION: Record<string, string> = {
 };
 
 export function JobView({ resource }: { resource: string }) {
-  const path = `jobs/${encodeURIComponent(resource)}`;
+  const path = jobPath(resource);
   const polled = usePoll<Job & { revision: number }>(path, EVERY_MS);
   const isUnknown = polled.error instanceof Refusal && polled.error.problem.code === "not_found";
   const answer = isUnknown ? null : polled.answer;
@@ -79,7 +79,7 @@ function Run({ title, run, sentAt, none }: { title: string; run: JobRun | undefi
             <Foreign text={run.owner} />
           </Fact>
           <Fact name="token">
-            <span class="mono">{run.fencingToken}</span>
+            <span class="token">{run.fencingToken}</span>
           </Fact>
           <Fact name="began">{utc(run.beganAt)}</Fact>
           {run.endedAgoMs === undefined ? (
@@ -97,9 +97,4 @@ function Run({ title, run, sentAt, none }: { title: string; run: JobRun | undefi
       )}
     </section>
   );
-}
-
-/** `2026-11-30 05:00:03 UTC`, of a time in RFC 3339. */
-function utc(time: string): string {
-  return `${time.replace("T", " ").slice(0, 19)} UTC`;
 }

@@ -24,7 +24,7 @@ export function JobsView({ filter, after }: { filter: JobFilter; after: string }
     if (!job || !answer) return [];
     const { sentAt } = answer;
     return [
-      <a href={toJob(job.resource)} title={plain(job.resource)} tabIndex={-1}>
+      <a href={toJob(job.resource)} tabIndex={-1}>
         <bdi>{plain(job.resource)}</bdi>
       </a>,
       <JobState job={job} />,

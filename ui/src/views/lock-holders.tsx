@@ -65,7 +65,7 @@ function Together({ body }: { body: StatusBody }) {
         </Fact>
       )}
       <Fact name="fence epoch">
-        <span class="mono">{body.fenceEpoch}</span>
+        <span class="token">{body.fenceEpoch}</span>
       </Fact>
     </dl>
   );

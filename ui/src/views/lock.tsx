@@ -1,20 +1,21 @@
 // One lock: who holds it, who waits, what happened, and the way to end a lease.
 import { useState } from "preact/hooks";
 import { lockPath } from "../api/call";
-import type { HistoryBody, Holder, LockEvent, QueueBody, StatusBody } from "../api/types";
+import type { ForcedHolder, HistoryBody, Holder, QueueBody, StatusBody } from "../api/types";
 import { Closed } from "../parts/closures";
 import { Details, modeWords } from "../parts/details";
-import { Force, type Meant } from "../parts/force";
+import { WaitsFor } from "../parts/end-dialog";
+import { Force, OtherLocks, type Meant } from "../parts/force";
 import { Kind } from "../parts/kind";
 import { Rows } from "../parts/rows";
-import { Bar, Elapsed, Empty, Fact, Foreign, Remaining } from "../parts/text";
-import { View } from "../parts/view";
-import { cellLabel, clockTime, count, duration, WITHOUT_END_MS } from "../parts/words";
+import { Bar, Elapsed, Empty, Fact, Foreign, Moment, Remaining } from "../parts/text";
+import { Failed, View } from "../parts/view";
+import { cellLabel, count, duration, WITHOUT_END_MS } from "../parts/words";
 import { chosenCell, toCell } from "../state/cells";
 import { now } from "../state/clock";
+import { may, readsPrefix } from "../state/rights";
 import { toPrefix } from "../state/route";
 import { usePoll, type Polled } from "../state/poll";
-import { may } from "../state/session";
 import { LockAudit } from "./lock-audit";
 import { LockHolders } from "./lock-holders";
 import { LockSessions } from "./lock-sessions";
@@ -26,7 +27,7 @@ export function LockView({ resource }: { resource: string }) {
   const paths = {
     status: lockPath(resource),
     queue: lockPath(resource, "/queue"),
-    history: lockPath(resource, `/history?limit=${HISTORY_MAX}`),
+    history: lockPath(resource, "/history", { limit: String(HISTORY_MAX) }),
   };
   const status = usePoll<StatusBody>(paths.status, EVERY_MS);
   const queue = usePoll<QueueBody>(paths.queue, EVERY_MS);
@@ -36,14 +37,17 @@ export function LockView({ resource }: { resource: string }) {
   const body = status.answer?.body;
   const token = body?.held ? (body.fencingToken ?? null) : null;
   const sentAt = status.answer?.sentAt ?? 0;
+  const forced = body?.forced ?? [];
   const current = body?.holders?.map((one) => one.fencingToken) ?? (token === null ? [] : [token]);
+  const grantedAt = past.answer?.body.events.find((event) => event.kind === "granted" && event.fencingToken === token)?.wallTime;
   const cell = status.answer?.cell;
   const hasList = body?.holders !== undefined;
   const dataKind = body?.key ? body.metadata : undefined;
   const mayForce = may("force", resource) && dataKind === undefined;
-  const forceOne = ({ holder, fencingToken }: Holder) => setMeant({ resource, holder, token: fencingToken });
+  const forceOne = ({ holder, fencingToken, ttlMs }: Holder) => setMeant({ resource, holder, token: fencingToken, ttlMs, others: {} });
+  const stopWaiting = ({ holder, fencingToken }: ForcedHolder) => setMeant({ resource, holder, token: fencingToken, ttlMs: undefined, others: body ?? {} });
   const force = () => {
-    if (body && token !== null) setMeant({ resource, holder: body.holder ?? "", token });
+    if (body && token !== null) setMeant({ resource, holder: body.holder ?? "", token, ttlMs: body.ttlMs ?? WITHOUT_END_MS, others: body });
   };
   return (
     <View
@@ -54,7 +58,7 @@ export function LockView({ resource }: { resource: string }) {
         <>
           {body && <Stands body={body} />}
           {cell !== undefined && <span class="tag">{cellLabel(cell)}</span>}
-          <a href={toCell(chosenCell === cell ? (cell ?? "") : "", toPrefix("events", resource))}>Live events</a>
+          {readsPrefix(resource) && <a href={toCell(chosenCell === cell ? (cell ?? "") : "", toPrefix("events", resource))}>Live events</a>}
           {mayForce && !hasList && (
             <button type="button" class="danger" disabled={token === null} onClick={force}>
               Force release…
@@ -68,23 +72,35 @@ export function LockView({ resource }: { resource: string }) {
           This lock isn't granted while it is closed. Its holders and waiters stay. <Closed closure={body.closure} sentAt={sentAt} />
         </p>
       )}
+      {forced.map((one) => (
+        <p key={one.fencingToken} class="note warn" data-forced={one.fencingToken}>
+          <WaitsFor forced={one} sentAt={sentAt} />{" "}
+          {may("force", resource) && (
+            <button type="button" class="danger" onClick={() => stopWaiting(one)}>
+              The holder is dead…
+            </button>
+          )}
+        </p>
+      ))}
       {dataKind !== undefined && (
         <p class="note">
           A Redis or etcd client keeps data under this name. A forced release would delete it, so only <code>kunci force-release --delete-data</code> does that.
         </p>
       )}
       {!body && <Empty>{status.error ? "" : "Loading…"}</Empty>}
-      {body && !hasList && <OnlyHolder body={body} sentAt={sentAt} />}
+      {body && !hasList && (body.held || forced.length === 0) && <OnlyHolder body={body} sentAt={sentAt} grantedAt={grantedAt} />}
       {body && hasList && <LockHolders body={body} sentAt={sentAt} onForce={mayForce ? forceOne : null} />}
       {body?.held && !body.key && <LockSessions resource={resource} cell={cell} />}
       <h2>Waiters {queue.answer && <span class="dim">{count(queue.answer.body.waiters.length)}</span>}</h2>
+      <Failed error={status.error ? null : queue.error} />
       <Waiters polled={queue} />
       <h2>
         History <span class="dim">up to {HISTORY_MAX} recent events, newest first</span>
       </h2>
+      <Failed error={status.error ? null : past.error} />
       <Past polled={past} />
       {may("audit", resource) && <LockAudit key={cell} resource={resource} cell={cell} />}
-      {meant && <Force meant={meant} current={current} onClose={() => setMeant(null)} onDone={again} />}
+      {meant && <Force meant={meant} current={[...current, ...(forced.some((one) => one.fencingToken === meant.token) ? [meant.token] : [])]} onClose={() => setMeant(null)} onDone={again} />}
     </View>
   );
 }
@@ -92,11 +108,13 @@ export function LockView({ resource }: { resource: string }) {
 function Stands({ body }: { body: StatusBody }) {
   if (body.key && body.metadata !== undefined) return <span class="state">{body.metadata}</span>;
   if (body.held) return <span class="state held">held</span>;
+  if (body.forced) return <span class="state warn">waits for its holder</span>;
   if (body.done && !body.closure) return <span class="state good">done</span>;
   return <span class="state">{body.lockDelayMs === undefined && !body.closure ? "free" : "closed"}</span>;
 }
 
-function OnlyHolder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
+/** The time of the grant comes from its event, because `heldSince` is later by every time in which no node led. */
+function OnlyHolder({ body, sentAt, grantedAt }: { body: StatusBody; sentAt: number; grantedAt: string | undefined }) {
   if (!body.held) {
     if (body.lockDelayMs === undefined) return <Empty>Nobody holds it.</Empty>;
     return (
@@ -119,7 +137,7 @@ function OnlyHolder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
         </Fact>
       )}
       <Fact name="token">
-        <span class="mono" data-token={body.fencingToken}>
+        <span class="token" data-token={body.fencingToken}>
           {body.fencingToken}
         </span>
       </Fact>
@@ -135,8 +153,17 @@ function OnlyHolder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
         </>
       )}
       <Fact name="held for">
-        <Elapsed ms={body.heldMs ?? 0} sentAt={sentAt} /> <span class="dim">since {body.heldSince}</span>
+        <Elapsed ms={body.heldMs ?? 0} sentAt={sentAt} />{" "}
+        <span class="dim">
+          since {grantedAt === undefined && "about "}
+          <Moment at={grantedAt ?? body.heldSince} />
+        </span>
       </Fact>
+      {body.resourceCount !== undefined && (
+        <Fact name="held together with">
+          <OtherLocks of={body} />
+        </Fact>
+      )}
       {body.holdRemainingMs !== undefined && (
         <Fact name="hold limit">
           in <Remaining ms={body.holdRemainingMs} sentAt={sentAt} />
@@ -171,7 +198,7 @@ function Waiters({ polled }: { polled: Polled<QueueBody> }) {
           waiter.resourceCount === undefined ? modeWords(waiter) : `${waiter.resourceCount} locks at once`,
           <Elapsed ms={waiter.waitedMs} sentAt={answer.sentAt} />,
           waiter.waitRemainingMs === WITHOUT_END_MS ? "never" : <Remaining ms={waiter.waitRemainingMs} sentAt={answer.sentAt} />,
-          waiter.attached ? "connected" : <span class="warn" title="Skipped until it reconnects">disconnected</span>,
+          waiter.attached ? "connected" : <span class="warn">disconnected, so skipped</span>,
         ];
       }}
       empty={<Empty>{answer ? "Nobody waits." : error ? "Could not be loaded." : "Loading…"}</Empty>}
@@ -182,14 +209,11 @@ function Waiters({ polled }: { polled: Polled<QueueBody> }) {
 function Past({ polled }: { polled: Polled<HistoryBody> }) {
   const { answer, error } = polled;
   const events = answer?.body.events ?? [];
-  // Cluster time says how long ago; the browser's clock makes that a time for people.
-  const ago = (event: LockEvent) => (answer?.body.clusterTimeMs ?? 0) - event.clusterTimeMs;
-  const clock = (event: LockEvent) => clockTime(new Date(Date.now() - ago(event) - (performance.now() - (answer?.sentAt ?? 0))));
   return (
     <Rows
       label="History"
       columns="past"
-      head={["revision", "time", "ago", "event", "owner", "token", "details"]}
+      head={["revision", "time", "age", "event", "owner", "token", "details"]}
       count={events.length}
       most={16}
       name={(index) => `${events[events.length - 1 - index]?.revision}`}
@@ -198,8 +222,8 @@ function Past({ polled }: { polled: Polled<HistoryBody> }) {
         if (!event) return [];
         return [
           event.revision,
-          <span title={`cluster time ${duration(event.clusterTimeMs)}`}>{clock(event)}</span>,
-          <Elapsed ms={ago(event)} sentAt={answer?.sentAt ?? 0} />,
+          <Moment at={event.wallTime} />,
+          event.wallTime === undefined ? "" : <Elapsed ms={Date.now() - Date.parse(event.wallTime)} sentAt={performance.now()} />,
           <Kind kind={event.kind} />,
           <Foreign text={event.owner ?? ""} />,
           event.fencingToken ?? "",

@@ -1,12 +1,23 @@
 // The login form, for a cluster that requires authentication.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { logIn } from "../state/session";
+import { Empty } from "../parts/text";
+import { hasLoggedIn, logIn, logout, needsLogin } from "../state/session";
 
 export function LoginView() {
   return (
     <main class="view login" id="view" tabIndex={-1}>
       <h1>Log in</h1>
-      {isSecureContext ? <LoginForm /> : <Unsafe />}
+      {logout.value === "unconfirmed" && (
+        <p class="note warn" role="status">
+          You are logged out in this browser. No node has answered yet, so this page keeps trying to end the session in the cluster too.
+        </p>
+      )}
+      {needsLogin.value && hasLoggedIn() && (
+        <p class="note warn" role="status">
+          Your login has ended, because its time is over or its access token is no longer valid.
+        </p>
+      )}
+      {logout.value === "sending" ? <Empty>Logging out…</Empty> : isSecureContext ? <LoginForm /> : <Unsafe />}
     </main>
   );
 }

@@ -12,7 +12,7 @@ export function RatesView() {
   const taken = history.value;
   const times = taken.map((one) => one.at);
   return (
-    <View title="Rates and latencies" scope="own cell" curl={[{ path: "metrics" }]} tools={<span class="dim">Each point covers 10 s. Data is collected while this page is open.</span>}>
+    <View title="Rates and latencies" scope="own cell" curl={[{ path: "metrics" }]} tools={<span class="dim">Each point covers 10 s, and times are in UTC. Data is collected while this page is open.</span>}>
       <Failed error={metricsError.value} />
       {taken.length < 2 ? <Empty>Loading metrics…</Empty> : <Plots times={times} />}
     </View>

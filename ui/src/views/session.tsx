@@ -1,23 +1,28 @@
 // One session: whose it is, which locks it holds, and the way to end it.
+import { Fragment } from "preact";
 import { useState } from "preact/hooks";
-import { cellHeader, post, Refusal } from "../api/call";
-import type { Session, SessionStatusBody } from "../api/types";
+import { cellHeader, lockPath, post, Refusal } from "../api/call";
+import type { ForcedBody, Session, SessionStatusBody, StatusBody } from "../api/types";
 import { EndDialog } from "../parts/end-dialog";
+import { OtherLocks } from "../parts/force";
 import { PageLinks, pagePath } from "../parts/paging";
 import { Rows } from "../parts/rows";
 import { Elapsed, Empty, Fact, Foreign, LockLink, Remaining } from "../parts/text";
 import { View } from "../parts/view";
 import { cellLabel, clientName, count, duration } from "../parts/words";
 import { usePoll } from "../state/poll";
+import { may } from "../state/rights";
 import { toSession } from "../state/route";
-import { may } from "../state/session";
 
 const EVERY_MS = 1_000;
+/** The dialog names the locks of this many leases. */
+const NAMED_MAX = 20;
+const OTHER_LOCKS_EVERY_MS = 10_000;
 
 export function SessionView({ id, after, cell }: { id: string; after: string; cell: string | undefined }) {
   const path = pagePath(`sessions/${id}`, after);
   const polled = usePoll<SessionStatusBody>(path, EVERY_MS, cell);
-  const [meant, setMeant] = useState<Session | null>(null);
+  const [meant, setMeant] = useState<SessionStatusBody | null>(null);
   const isGone = polled.error instanceof Refusal && polled.error.problem.code === "not_holder";
   const answer = isGone ? null : polled.answer;
   return (
@@ -90,8 +95,20 @@ function Leases({ leases }: Pick<SessionStatusBody, "leases">) {
   );
 }
 
+/** A session lists only the first lock of each lease. The status of that lock has the others. */
+function LocksOfLease({ resource }: { resource: string }) {
+  const status = usePoll<StatusBody>(lockPath(resource), OTHER_LOCKS_EVERY_MS).answer?.body;
+  return (
+    <>
+      <Foreign text={resource} />
+      {status?.resourceCount !== undefined && ", "}
+      {status && <OtherLocks of={status} />}
+    </>
+  );
+}
+
 interface EndSessionProps {
-  session: Session;
+  session: SessionStatusBody;
   cell: string | undefined;
   isGone: boolean;
   onClose: () => void;
@@ -99,6 +116,7 @@ interface EndSessionProps {
 }
 
 function EndSession({ session, cell, isGone, ...handlers }: EndSessionProps) {
+  const named = session.leases.slice(0, NAMED_MAX);
   return (
     <EndDialog
       title="End session"
@@ -111,12 +129,22 @@ function EndSession({ session, cell, isGone, ...handlers }: EndSessionProps) {
           <dd>
             <Foreign text={session.owner} />
           </dd>
-          <dt>leases that end</dt>
-          <dd>{count(session.leaseCount)}</dd>
+          <dt>frees</dt>
+          <dd>
+            {session.leaseCount === 0 && "no lock"}
+            {named.map(({ resource, fencingToken }, index) => (
+              <Fragment key={fencingToken}>
+                {index > 0 && ", "}
+                <LocksOfLease resource={resource} />
+              </Fragment>
+            ))}
+            {session.leaseCount > named.length && ` and the locks of ${count(session.leaseCount - named.length)} more leases`}
+          </dd>
         </>
       }
       isConfirmed={!isGone}
-      end={(reason) => post(`sessions/${session.sessionId}/force-end`, { reason }, cellHeader(cell))}
+      effect={`The holder is told, and can't keep the session. Its locks pass on when it lets go, or when the session runs out, which takes up to ${duration(session.ttlMs)}.`}
+      end={(request) => post<ForcedBody>(`sessions/${session.sessionId}/force-end`, request, cellHeader(cell))}
       doneText="The session was ended, with all its leases."
       advice="check the session again"
       {...handlers}

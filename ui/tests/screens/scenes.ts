@@ -78,7 +78,7 @@ async function startClients(shop: Shop): Promise<void> {
 }
 
 async function rates(page: Page, shop: Shop): Promise<void> {
-  await open(page, shop, "rates", 718);
+  await open(page, shop, "rates", 760);
   // The page collects the points of its plots while it is open.
   await sleep(40_000);
   await take(page, "rates-light");
@@ -115,10 +115,10 @@ async function stoppedHolder(page: Page, shop: Shop): Promise<void> {
   await open(page, shop, "expiring", 410);
   await expect(page.locator(ROW, { hasText: "indexer-3" }).locator(".bar.warn")).toBeVisible({ timeout: 15_000 });
   await take(page, "holder-stopped-light");
-  await open(page, shop, "lock/reports%2Fmonthly", 560);
+  await open(page, shop, "lock/reports%2Fmonthly", 600);
   await page.getByRole("button", { name: "Force release…" }).click();
   await page.getByLabel("Type the token").fill(String(fencingToken));
-  await page.getByLabel("Reason").fill("the machine of reporter-2 was shut down");
+  await page.getByLabel("Reason").fill("the report of reporter-2 hangs");
   await take(page, "force-release-light");
   await page.keyboard.press("Escape");
 }
