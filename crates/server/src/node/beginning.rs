@@ -109,9 +109,9 @@ impl Beginning<'_> {
             );
         }
         info!(
-            "data directory {} is empty, and this node doesn't form a cluster by itself{}: it waits. To form one with it: \
-             kunci cluster init --endpoints {address}. To take it into one that there is: kunci cluster add {} --endpoints \
-             <a member>",
+            "data directory {} is empty, and this node doesn't form a cluster by itself{}: it waits. If other nodes have a \
+             cluster, take it in: kunci cluster add {} --endpoints <a member>. Only if all nodes are new, form one: \
+             kunci cluster init --endpoints {address}",
             self.config.data.display(),
             if self.founding == Founding::WhenAsked { "" } else { ", since other machines can reach it" },
             self.config.member.peer
