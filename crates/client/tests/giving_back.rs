@@ -138,7 +138,7 @@ async fn after_a_known_loss_a_release_returns_at_once() {
         lock.lost().await;
         let error = lock.release().await.unwrap_err();
         assert_eq!(error.kind(), &ErrorKind::Lost(Loss::Ended(how)));
-        tokio::time::sleep(s(1)).await;
+        sleep(s(1)).await;
         assert_eq!(fake.count(Op::Release), releases, "{word}");
     }
 

@@ -170,6 +170,19 @@ fn without_on_loss_the_lock_is_kept_for_the_time_that_a_client_was_promised() {
 }
 
 #[test]
+fn a_forced_leader_without_on_loss_lets_go_only_when_its_promise_is_over() {
+    let server = Server::start();
+    let elector = Elector::with_hooks(&server, "--ttl 6s", &[]);
+    elector.until_it_leads();
+    let promised =
+        Instant::now() + Duration::from_millis(elector.leader().1["remainingMs"].as_u64().unwrap());
+
+    server.done(&format!("force-release r --token {} --reason stuck", server.status("r")["fencingToken"]));
+
+    assert!(Instant::now() >= promised);
+}
+
+#[test]
 fn a_loss_ends_on_gain_and_a_failed_on_gain_ends_the_lead() {
     let server = Server::start();
     let on_gain = "[ -e pids ] && exit 3; echo $$ > pids; exec sleep 600";

@@ -131,7 +131,9 @@ async fn force(sim: &Simulation, told: Told) -> Result<(), String> {
             holder.process.pause();
         }
         let mut operator = Operator::new(sim, &format!("operator-{resource}"));
-        let forced = operator.force_release(&resource, lock.grant_token().get(), Handover::AfterHolder).await;
+        let forced = operator
+            .force_release(lock.resource().as_str(), lock.grant_token().get(), Handover::AfterHolder)
+            .await;
         if told == Told::No {
             return (now + remaining, now + LONG_TTL, Some(lock));
         }
