@@ -40,6 +40,7 @@ pub use search::{FoundRecords, Search, SearchFilter};
 
 use kunci_core::command::Command;
 use kunci_core::reply::Reply;
+use kunci_replica::data_directory::DirectoryLock;
 use kunci_replica::{ClusterId, ObservedEntry, Observer, Refusal};
 use kunci_types::{LogIndex, NodeId, Origin};
 use queue::{AuditInput, Queue};
@@ -202,6 +203,10 @@ impl fmt::Debug for Audit {
 }
 
 impl Observer for Audit {
+    fn shares_lock(&self, lock: DirectoryLock) {
+        self.queue.keep_until_end(lock);
+    }
+
     fn begins(&self, node_id: NodeId, cluster_id: ClusterId, index: LogIndex, log_end: LogIndex) {
         self.queue.starts_with(log_end);
         self.queue.push_always(AuditInput::Begins { node_id, cluster_id: cluster_id.to_string(), index });

@@ -191,11 +191,12 @@ async fn build(
     machine.starts_with(log_end);
     if let Some(observer) = &config.observer {
         let index = machine.view(MachineState::applied_index);
+        observer.shares_lock(directory.lock());
         observer.begins(identity.node_id, identity.cluster_id, index, log_end);
     }
     let me = LocalNode { cluster_id: identity.cluster_id, node_id: identity.node_id };
     let (calls, calls_here) = mpsc::channel(INCOMING_MAX);
-    let disk = DiskHealth::new(files::current(), config.data.clone(), log.syncs());
+    let disk = DiskHealth::new(Arc::clone(snapshots.files()), config.data.clone(), log.syncs());
     let parts = Arc::new(ReplicaParts {
         me,
         member: config.member.clone(),

@@ -2,6 +2,7 @@
 
 use crate::log_answer::Refusal;
 use crate::raft_types::StoredMembership;
+use crate::storage::data_directory::DirectoryLock;
 use kunci_core::command::{Command, Entry};
 use kunci_core::event::Event;
 use kunci_core::reply::{Placed, Reply};
@@ -16,6 +17,9 @@ use std::fmt;
 /// Called by the task that applies entries, after each entry, in the log's order; so everything it gets is committed. It must
 /// not block, since no entry is applied meanwhile. It gets secrets, which it must not reveal.
 pub trait Observer: fmt::Debug + Send + Sync {
+    /// The replica has locked its data directory. An observer that writes there keeps the lock until its last write.
+    fn shares_lock(&self, _lock: DirectoryLock) {}
+
     /// The replica begins with a state that has all entries up to `index` in it; the next ones are shown. Those up to
     /// `log_end` were in its log already: no call waits for them, so the observer may take a while.
     fn begins(&self, node_id: NodeId, cluster_id: ClusterId, index: LogIndex, log_end: LogIndex);

@@ -23,7 +23,7 @@ pub(crate) use inspect::inspect;
 use kunci_process::files::{self, Files};
 use kunci_transport::ClusterId;
 use kunci_types::{LogIndex, NodeId, ReplicationMode, Revision};
-use lock::DirectoryLock;
+pub use lock::DirectoryLock;
 pub(crate) use private::{OLD_DATA, RESTORED_FROM};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -42,13 +42,13 @@ pub struct Expected {
     pub replication: Option<ReplicationMode>,
 }
 
-/// A data directory that this process has for itself until this is dropped. Keep it as long as the stores live.
+/// A data directory that this process has for itself until this is dropped. After that, its stores can change nothing.
 #[derive(Debug)]
 pub struct DataDirectory {
     files: Arc<dyn Files>,
     path: PathBuf,
     identity: Identity,
-    _lock: DirectoryLock,
+    lock: DirectoryLock,
 }
 
 /// The log and the snapshots of a data directory.
@@ -71,7 +71,7 @@ impl DataDirectory {
             None => new_identity(files, path, expected).await?,
         };
         check_expected(path, &identity, expected)?;
-        Ok(Self { files: disk, path: path.to_owned(), identity, _lock: lock })
+        Ok(Self { files: disk, path: path.to_owned(), identity, lock })
     }
 
     /// Opens a directory that must exist.
@@ -88,7 +88,7 @@ impl DataDirectory {
             };
             return Err(DirectoryError::IdentityMissing { directory: path.to_owned(), found });
         };
-        Ok(Self { files: disk, path: path.to_owned(), identity, _lock: lock })
+        Ok(Self { files: disk, path: path.to_owned(), identity, lock })
     }
 
     /// Which node of which cluster this directory belongs to.
@@ -111,9 +111,18 @@ impl DataDirectory {
         self.path.join("snapshots")
     }
 
+    /// The lock, for a writer that doesn't use the stores.
+    pub fn lock(&self) -> DirectoryLock {
+        self.lock.clone()
+    }
+
     /// Opens log and snapshots, and checks that they belong together.
     pub async fn open_stores(&self, options: &LogOptions) -> Result<Stores, DirectoryError> {
-        let files = &self.files;
+        files::using(self.lock.guard(&self.files), self.open_stores_in_current_files(options)).await
+    }
+
+    async fn open_stores_in_current_files(&self, options: &LogOptions) -> Result<Stores, DirectoryError> {
+        let files = &files::current();
         check_not_diverged(&**files, &self.path)?;
         let (log_directory, snapshots_directory) = (self.log_directory(), self.snapshots_directory());
         make_directory(&**files, &log_directory)?;

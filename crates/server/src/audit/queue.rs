@@ -5,6 +5,7 @@
 
 use super::denial_budget::DenialBudget;
 use super::denied::{Denied, DeniedInSession};
+use kunci_replica::data_directory::DirectoryLock;
 use kunci_replica::{ObservedContent, ObservedEntry};
 use kunci_types::{LogIndex, NodeId, Origin, SessionId};
 use std::collections::VecDeque;
@@ -89,6 +90,8 @@ struct WaitingRecords {
     /// While the node starts: the last entry that may wait for space, and the total waiting time that is left.
     starting: Option<(LogIndex, Duration)>,
     phase: QueuePhase,
+    /// The lock of the data directory, which the audit log may be in.
+    lock: Option<DirectoryLock>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -256,8 +259,15 @@ impl Queue {
         self.waiting().phase != QueuePhase::Open
     }
 
+    /// Keeps the data directory locked until the writer has ended.
+    pub(super) fn keep_until_end(&self, lock: DirectoryLock) {
+        let mut waiting = self.waiting();
+        waiting.lock = Some(lock).filter(|_| waiting.phase != QueuePhase::Over);
+    }
+
     pub(super) fn end(&self) {
-        self.waiting().phase = QueuePhase::Over;
+        let mut waiting = self.waiting();
+        (waiting.phase, waiting.lock) = (QueuePhase::Over, None);
     }
 
     pub(super) fn is_over(&self) -> bool {

@@ -343,3 +343,17 @@ async fn the_audit_log_of_another_cluster_goes_into_a_directory_of_its_own() {
     assert_eq!(newest.as_deref(), Some("5.4"));
     assert!(!apart(clusters[0]).exists(), "the files of one other cluster are kept");
 }
+
+#[tokio::test]
+async fn the_data_directory_stays_locked_until_the_last_record_is_written() {
+    use kunci_replica::data_directory::{DataDirectory, DirectoryError, Expected};
+    let data = kunci_harness::tempdir();
+    let open = async || DataDirectory::open(data.path(), Expected::default()).await;
+    let audit = Audit::start(settings(&data.path().join("audit"))).unwrap();
+    audit.shares_lock(open().await.unwrap().lock());
+    audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
+
+    assert!(matches!(open().await, Err(DirectoryError::InUse { .. })));
+    stop(audit.clone()).await;
+    open().await.unwrap();
+}

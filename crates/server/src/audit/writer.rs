@@ -55,6 +55,7 @@ pub(super) fn start(queue: Arc<Queue>, mut changes: watch::Receiver<AuditSetting
             failures: 0,
         };
         writer.run();
+        drop(writer);
         queue.end();
     };
     std::thread::Builder::new().name("audit".to_owned()).spawn(run).map(drop)

@@ -44,7 +44,7 @@ impl DataDirectory {
             move_node_files(files, path, old_data).await?;
         }
         private::close(files, path);
-        let directory = Self { files: Arc::clone(&disk), path: path.to_owned(), identity, _lock: lock };
+        let directory = Self { files: Arc::clone(&disk), path: path.to_owned(), identity, lock };
         directory.fill(fill).await.map_err(|cause| DirectoryError::RestoreFailed {
             old_data: old_data.filter(|old| files.exists(old)).map(Path::to_owned),
             cause: Box::new(cause),
