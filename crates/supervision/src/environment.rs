@@ -1,6 +1,7 @@
 //! The environment variables of a command.
 
-use std::process::Command;
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
 
 /// Variables of the command, beside those that it inherits.
 #[derive(Clone, Debug, Default)]
@@ -17,11 +18,11 @@ impl Environment {
         self.variables.push((name, value.into()));
     }
 
-    /// Sets and removes these variables in the environment of `command`.
-    pub(crate) fn give_to(&self, command: &mut Command) {
-        for name in &self.removed {
-            command.env_remove(name);
-        }
-        command.envs(self.variables.iter().map(|(name, value)| (name, value)));
+    /// All variables of the command, each as `NAME=value`.
+    pub(crate) fn with_inherited(&self) -> Vec<OsString> {
+        let mut all: BTreeMap<_, _> = std::env::vars_os().collect();
+        all.retain(|name, _| !self.removed.iter().any(|removed| name == removed));
+        all.extend(self.variables.iter().map(|(name, value)| (name.into(), value.into())));
+        all.into_iter().map(|(name, value)| [name, value].join(OsStr::new("="))).collect()
     }
 }

@@ -12,6 +12,7 @@ mod daemons;
 mod family;
 mod groups;
 mod launch;
+mod own_child;
 pub(crate) mod reaper;
 mod standby;
 mod systemd;

@@ -9,6 +9,7 @@ use super::command_end::CommandEnd;
 use super::family::{Family, KILL_MAX, look_pause};
 use super::groups::UPDATE_EVERY;
 use super::launch::{self, Gate};
+use super::own_child;
 use super::term_sweep::is_systemd;
 use super::terminal::LentTerminal;
 use crate::environment::Environment;
@@ -22,8 +23,7 @@ use std::ffi::CStr;
 use std::io;
 use std::os::fd::{AsRawFd as _, IntoRawFd as _, RawFd};
 use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt as _;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::time::Duration;
 
 /// The reaper's name in `ps`. It lacks "kunci", so that `pkill -9 kunci` leaves the reaper to do its work.
@@ -46,9 +46,8 @@ pub(super) fn spawn(
 ) -> io::Result<(Pid, ReaperChannel)> {
     let (ours, theirs) = UnixStream::pair()?;
     let channel = ReaperChannel::new(ours)?;
-    let mut reaper = Command::new(proc::own_program());
-    reaper.arg0(&*NAME.to_string_lossy()).arg(format!("{ARGUMENT}{}", theirs.as_raw_fd()));
-    environment.give_to(&mut reaper);
+    let arguments =
+        [NAME.to_string_lossy().into_owned(), format!("{ARGUMENT}{}", theirs.as_raw_fd())].map(Into::into);
     let core_limit = core_dump::inherited_limit();
     let before_exec = move || {
         SignalSet::ALL.block();
@@ -57,10 +56,10 @@ pub(super) fn spawn(
     };
     #[expect(unsafe_code, reason = "only this child may inherit the socket")]
     // SAFETY: `before_exec` only makes system calls: it allocates nothing and takes no lock.
-    unsafe {
-        reaper.pre_exec(before_exec);
-    }
-    Ok((Pid::from_child(&reaper.spawn()?), channel))
+    let reaper = unsafe {
+        own_child::spawn(&proc::own_program(), &arguments, &environment.with_inherited(), before_exec)
+    };
+    Ok((reaper?, channel))
 }
 
 /// Does a reaper's work if this process was started as one.

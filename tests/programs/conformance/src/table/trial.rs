@@ -149,16 +149,10 @@ impl<'a> HolderTrial<'a> {
         if !holder.has("once") {
             fields.remove("at_least");
         }
-        let tracer = self.tracer.filter(|_| fields.contains_key("gate"));
         let program = HolderProgram::start(holder, fields, directory, proxy, self.log.of(name))?;
         self.programs.insert(name.to_owned(), program);
-        // Under `kunci guard` it is the program that asks, and a fault of the search may keep it from starting.
         let asked = self
-            .expect(name, HolderPromise::Turn, |reports| {
-                reports.has_asked
-                    || reports.ended.is_some()
-                    || tracer.is_some_and(WrapperTracer::is_fault_long_past)
-            })
+            .expect(name, HolderPromise::Turn, |reports| reports.has_asked || reports.ended.is_some())
             .await;
         // Only the text is passed on, so that no limit and no other server excuses a program that never ran.
         asked.map_err(|error| anyhow!("{name} hasn't asked for its lock; try fewer --jobs: {error}"))

@@ -209,11 +209,6 @@ impl WrapperTracer {
         self.traces().into_iter().flat_map(|trace| trace.calls).filter(is_hit).collect()
     }
 
-    /// Whether the fault was injected so long ago that a process which still waits for it won't go on.
-    pub(in crate::table) fn is_fault_long_past(&self) -> bool {
-        self.fault_age() > Some(2 * FAULT_LASTS)
-    }
-
     /// The time since this method first saw the fault.
     pub(super) fn fault_age(&self) -> Option<Duration> {
         if self.injected_at.get().is_none() && !self.injected().is_empty() {
