@@ -109,6 +109,9 @@ pub trait Watching {
     /// The commands of the entry at `index` were applied, with these results, and have left `table`.
     fn applied(&self, index: LogIndex, commands: &[Command], results: &AppliedEntry, table: &LockTable);
 
+    /// This node is about to write a membership to its log. A leader counts by it from now on, although no disk has it yet.
+    fn appends_membership(&self, term: RaftTerm, index: LogIndex, voters: &[BTreeSet<NodeId>]);
+
     /// This node leads, in this term of the consensus library.
     fn leads(&self, term: RaftTerm, node_id: NodeId);
 }
@@ -184,6 +187,14 @@ pub fn watch(watching: Option<Rc<dyn Watching>>) {
 pub(crate) fn show(look: impl FnOnce(&dyn Watching)) {
     if let Some(watching) = WATCHING.with_borrow(Clone::clone) {
         look(&*watching);
+    }
+}
+
+/// Shows the watcher an entry that is about to be written, if it is a membership.
+pub(crate) fn show_appended(entry: &crate::raft_types::Entry) {
+    if let crate::raft_types::Payload::Membership(members) = &entry.payload {
+        let (term, index) = (RaftTerm::new(entry.log_id.leader_id.term), LogIndex::new(entry.log_id.index));
+        show(|watching| watching.appends_membership(term, index, members.get_joint_config()));
     }
 }
 

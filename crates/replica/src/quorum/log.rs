@@ -67,6 +67,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I::IntoIter: OptionalSend,
     {
         #[cfg(kunci_inject)]
+        let entries = entries.into_iter().inspect(crate::injected::show_appended).collect::<Vec<_>>();
+        #[cfg(kunci_inject)]
         if crate::injected::acknowledges_before_sync() {
             self.write_entries(entries, drop).await?;
             flushed.io_completed(Ok(()));

@@ -1,9 +1,7 @@
 //! Decodes log records for the simulator, which inspects the disks of its nodes. Compiled only with `--cfg kunci_inject`.
 
 use super::record::Record;
-use crate::raft_types::Payload;
-use kunci_types::{LogIndex, NodeId, RaftTerm};
-use std::collections::BTreeSet;
+use kunci_types::{LogIndex, RaftTerm};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordContent {
@@ -13,8 +11,6 @@ pub enum RecordContent {
         term: RaftTerm,
         /// Its place.
         index: LogIndex,
-        /// When it is a membership: the sets of voters, of each of which a majority is needed.
-        voters: Option<Vec<BTreeSet<NodeId>>>,
     },
     /// Something else.
     Other,
@@ -25,10 +21,6 @@ pub enum RecordContent {
 pub fn record(bytes: &[u8]) -> Option<(RecordContent, usize)> {
     let (record, length) = Record::decode(bytes).ok()?;
     let Record::Entry(entry) = record else { return Some((RecordContent::Other, length)) };
-    let voters = match entry.payload {
-        Payload::Membership(members) => Some(members.get_joint_config().clone()),
-        Payload::Blank | Payload::Normal(_) => None,
-    };
     let (term, index) = (RaftTerm::new(entry.log_id.leader_id.term), LogIndex::new(entry.log_id.index));
-    Some((RecordContent::Entry { term, index, voters }, length))
+    Some((RecordContent::Entry { term, index }, length))
 }

@@ -6,13 +6,10 @@ use super::DataPart;
 use super::content::{self, Content};
 use super::directory_tree::DirectoryTree;
 use kunci_replica::injected::{RecordContent, record};
-use kunci_types::{LogIndex, NodeId, RaftTerm};
+use kunci_types::{LogIndex, RaftTerm};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ffi::OsString;
 use std::sync::{Arc, Mutex};
-
-/// Sets of voters. A majority of each set is needed.
-pub(crate) type Voters = Vec<BTreeSet<NodeId>>;
 
 /// All log entries that were ever on one disk.
 #[derive(Default)]
@@ -21,8 +18,6 @@ pub(crate) struct Durable {
     files: BTreeMap<OsString, Read>,
     /// The terms of the entries of each index.
     entries: BTreeMap<LogIndex, BTreeSet<RaftTerm>>,
-    /// Every membership that was written, whether it was synced or not.
-    memberships: BTreeMap<LogIndex, Vec<Voters>>,
 }
 
 /// The part of a file that was read.
@@ -55,11 +50,8 @@ impl Durable {
             let bytes = content.bytes();
             while let Some((seen, length)) = bytes.get(read.bytes..).and_then(record) {
                 read.bytes += length;
-                if let RecordContent::Entry { term, index, voters } = seen {
+                if let RecordContent::Entry { term, index } = seen {
                     read.written.push_back((read.bytes, term, index));
-                    if let Some(voters) = voters {
-                        self.memberships.entry(index).or_default().push(voters);
-                    }
                 }
             }
             let is_on_disk = !read.written.is_empty() && names.is_on_disk(path, file);
@@ -77,10 +69,5 @@ impl Durable {
     /// Whether this entry was ever on the disk.
     pub(crate) fn has(&self, term: RaftTerm, index: LogIndex) -> bool {
         self.entries.get(&index).is_some_and(|terms| terms.contains(&term))
-    }
-
-    /// Every membership that was written at a log index greater than `index`.
-    pub(crate) fn memberships_after(&self, index: LogIndex) -> impl Iterator<Item = &Voters> {
-        self.memberships.range(index.next()..).flat_map(|(_, all)| all)
     }
 }

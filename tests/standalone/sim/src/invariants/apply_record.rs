@@ -32,6 +32,9 @@ pub(crate) struct ApplyRecord {
     /// The memberships that were applied, as sets of voters. A majority of each set is needed.
     #[cfg(kunci_inject)]
     pub(super) memberships: BTreeMap<LogIndex, Vec<BTreeSet<NodeId>>>,
+    /// The memberships that leaders have proposed, by index and term.
+    #[cfg(kunci_inject)]
+    pub(super) proposed: BTreeMap<(LogIndex, RaftTerm), Vec<BTreeSet<NodeId>>>,
     /// The disk of every node so far, and how often it had been emptied before.
     #[cfg(kunci_inject)]
     pub(super) disks: BTreeMap<NodeId, (Disk, usize)>,
@@ -176,6 +179,10 @@ impl Watching for ApplyWatcher {
         if sim.plan().sessions.is_some() && sim.plan().priority.is_none() {
             sim.watched().sessions.check_entry(sim, index, commands, results, table);
         }
+    }
+
+    fn appends_membership(&self, term: RaftTerm, index: LogIndex, voters: &[BTreeSet<NodeId>]) {
+        self.cluster().watched().proposed.insert((index, term), voters.to_vec());
     }
 
     fn leads(&self, term: RaftTerm, node_id: NodeId) {
