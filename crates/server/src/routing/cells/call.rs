@@ -5,6 +5,7 @@ use crate::http_format::headers::{CLUSTER, LEADER};
 use crate::http_format::request::PeerClosed;
 use crate::routing::context::RoutingContext;
 use crate::routing::forward::{PassedBody, forwarded, passed_back};
+use crate::routing::incoming::FromCell;
 use crate::routing::late;
 use crate::routing::link::ForwardFailure;
 use crate::routing::matched_route::is_acquire;
@@ -19,7 +20,7 @@ use http::request::Parts;
 use http::{HeaderName, HeaderValue, response};
 use kunci_api::wire::{Applied, CELL_HEADER, Code, Problem};
 use kunci_core::cell::{CellNumber, CellSet, Federation};
-use kunci_types::ResourceName;
+use kunci_types::{ResourceName, Revision};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -89,7 +90,24 @@ impl CellCall {
         self.context.refuse(problem).into_response()
     }
 
+    /// Whether this cell would decide the call by the access rules of its own cluster, because it has never had the federation's.
+    ///
+    /// Those rules may allow everything. So they only let a client that reaches this cluster itself look after it, and finish its join.
+    fn lacks_rules(&self) -> bool {
+        let is_upkeep = matches!(self.plan, CellPlan::Here) || self.parts.uri.path().starts_with("/cells");
+        self.view.settings == Revision::ZERO
+            && (self.parts.extensions.get::<FromCell>().is_some() || !is_upkeep)
+    }
+
     async fn here(&self) -> Response {
+        if self.lacks_rules() {
+            let detail = format!(
+                "cell {} hasn't copied the federation's access rules yet, so it can't decide this call: try again, and see `kunci cells` \
+                 if that lasts",
+                self.view.name_of(self.view.me)
+            );
+            return self.refuse(Problem::new(Code::NoQuorum, detail));
+        }
         let request = Request::from_parts(self.parts.clone(), Body::from(self.body.clone()));
         let mut response = self.next.clone().run(request).await;
         // The view may have changed meanwhile, and a follower keeps what its leader has said.
