@@ -3,10 +3,10 @@
 //! That revision is the time of the restore, in microseconds since 1970. No cluster uses a million revisions a second, so a cluster
 //! that began at or below the clock stays below it. Thus a restore is above every earlier one, whichever backup each has used.
 //!
-//! Cells and priority clusters skip revisions by themselves, and may get ahead of the clock. So their restore also keeps a margin to
-//! its backup. A restored cell then continues above the other cells, which have kept up with its earlier restores.
+//! A priority cluster skips revisions by itself, and may get ahead of the clock. So its restore also keeps a margin to its backup.
+//! A restored cell also continues above the other cells, when they confirm it.
 
-use crate::records::cell::{CELLS_MAX, LOST_REVISIONS};
+use crate::records::cell::CELLS_MAX;
 use crate::state::table::LockTable;
 use kunci_types::{Revision, WallTime};
 
@@ -14,6 +14,8 @@ use kunci_types::{Revision, WallTime};
 const REVISIONS_PER_MS: u64 = 1_000;
 /// How far a restore goes beyond what its backup allows for, if the clock isn't known to be beyond that.
 const MARGIN: u64 = 1 << 40;
+/// A cluster that has just begun at the clock may be this far ahead of it: one second.
+const AHEAD_AT_FIRST_MAX: u64 = 1_000 * REVISIONS_PER_MS;
 
 /// What a backup is restored as.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +24,7 @@ pub enum RestoredKind {
     Quorum,
     /// A priority cluster, each of whose leaders skips to a new block of tokens.
     Priority,
-    /// A cell, which skips again when the other cells confirm it.
+    /// A cell, which the other cells have to confirm.
     Cell,
 }
 
@@ -71,23 +73,23 @@ impl LockTable {
         // A backup of unknown age is allowed as many revisions as the margin has.
         let saved_ms =
             inputs.saved_at.map_or(now_ms.saturating_sub(MARGIN / REVISIONS_PER_MS), WallTime::as_ms);
-        let per_event = if self.federation().is_some() { CELLS_MAX } else { 1 };
-        let used_since = now_ms.saturating_sub(saved_ms).saturating_mul(REVISIONS_PER_MS * per_event);
-        let reached = self.revision().get().max(inputs.revision_seen).saturating_add(used_since);
+        let (revision, age_ms) =
+            (self.revision().get().max(inputs.revision_seen), now_ms.saturating_sub(saved_ms));
+        let is_ahead =
+            revision > saved_ms.saturating_mul(REVISIONS_PER_MS).saturating_add(AHEAD_AT_FIRST_MAX);
+        // A cell that is ahead of the clock may have got there by its own work, and go on at that pace.
+        let per_event = if is_ahead && self.federation().is_some() { CELLS_MAX } else { 1 };
+        let reached = revision.saturating_add(age_ms.saturating_mul(REVISIONS_PER_MS * per_event));
         let clock = now_ms.saturating_mul(REVISIONS_PER_MS);
 
         let doubt = if now_ms < saved_ms {
             Some(RestoreDoubt::ClockBehind { ms: saved_ms - now_ms })
-        } else if inputs.kind == RestoredKind::Quorum && reached >= clock {
+        } else if is_ahead && inputs.kind != RestoredKind::Priority {
             Some(RestoreDoubt::AheadOfClock { floor: reached.saturating_add(MARGIN) })
         } else {
             None
         };
-        let margin = match inputs.kind {
-            RestoredKind::Quorum if doubt.is_none() => 0,
-            RestoredKind::Quorum | RestoredKind::Priority => MARGIN,
-            RestoredKind::Cell => LOST_REVISIONS,
-        };
+        let margin = if doubt.is_some() || inputs.kind == RestoredKind::Priority { MARGIN } else { 0 };
         let found =
             reached.saturating_add(margin).max(clock).max(inputs.token_floor.map_or(0, Revision::get));
         let revision = Revision::new(found).filter(|found| *found <= Revision::FLOOR_MAX);
@@ -123,7 +125,12 @@ mod tests {
         let now_ms = SAVED_MS + DAY_MS;
         for revision in [0, 1 << 40, 1 << 50, (SAVED_MS - DAY_MS) * 1_000 - 1] {
             for saved_ms in [SAVED_MS - DAY_MS, SAVED_MS, now_ms] {
-                assert_eq!(after(inputs(revision, saved_ms, now_ms)), Ok(now_ms * 1_000));
+                for kind in [RestoredKind::Quorum, RestoredKind::Cell] {
+                    assert_eq!(
+                        after(RestoreInputs { kind, ..inputs(revision, saved_ms, now_ms) }),
+                        Ok(now_ms * 1_000)
+                    );
+                }
             }
         }
         assert_eq!(after(RestoreInputs { saved_at: None, ..inputs(5, 0, now_ms) }), Ok(now_ms * 1_000));
@@ -144,21 +151,26 @@ mod tests {
 
     #[test]
     fn a_backup_ahead_of_the_clock_needs_a_floor_also_after_the_clock_has_passed_its_revision() {
-        let (revision, now_ms) = (SAVED_MS * 1_000 + 1, SAVED_MS + DAY_MS);
+        let (revision, now_ms) = (SAVED_MS * 1_000 + AHEAD_AT_FIRST_MAX + 1, SAVED_MS + DAY_MS);
         let (ahead, floor) = (inputs(revision, SAVED_MS, now_ms), revision + DAY_MS * 1_000 + MARGIN);
 
         assert_eq!(after(ahead), Err(RestoreDoubt::AheadOfClock { floor }));
+        assert_eq!(after(RestoreInputs { kind: RestoredKind::Cell, ..ahead }), after(ahead));
         assert_eq!(after(RestoreInputs { token_floor: Revision::new(7), ..ahead }), Ok(floor));
         assert_eq!(after(RestoreInputs { token_floor: Revision::new(1 << 52), ..ahead }), Ok(1 << 52));
     }
 
     #[test]
-    fn a_cell_and_a_priority_cluster_keep_a_margin_to_their_backup() {
-        let near = SAVED_MS * 1_000 - 1;
-        for (kind, margin) in [(RestoredKind::Priority, MARGIN), (RestoredKind::Cell, LOST_REVISIONS)] {
-            assert_eq!(after(RestoreInputs { kind, ..inputs(near, SAVED_MS, SAVED_MS) }), Ok(near + margin));
-            assert_eq!(after(RestoreInputs { kind, ..inputs(5, SAVED_MS, SAVED_MS) }), Ok(near + 1));
-        }
+    fn a_backup_of_a_cluster_that_has_just_begun_at_the_clock_needs_no_floor() {
+        let revision = SAVED_MS * 1_000 + AHEAD_AT_FIRST_MAX;
+        assert_eq!(after(inputs(revision, SAVED_MS, SAVED_MS + 1)), Ok(revision + 1_000));
+    }
+
+    #[test]
+    fn a_priority_cluster_keeps_a_margin_to_its_backup() {
+        let (near, kind) = (SAVED_MS * 1_000 - 1, RestoredKind::Priority);
+        assert_eq!(after(RestoreInputs { kind, ..inputs(near, SAVED_MS, SAVED_MS) }), Ok(near + MARGIN));
+        assert_eq!(after(RestoreInputs { kind, ..inputs(5, SAVED_MS, SAVED_MS) }), Ok(near + 1));
     }
 
     #[test]

@@ -19,7 +19,9 @@ pub use crate::records::federation::{
 pub use crate::records::migration::{
     ForceNotice, IncomingMove, MigrationCommand, MovedLease, OutcomePage, PartCursor, ShardPart,
 };
-pub use crate::records::recovery::{CLOSED_RANGE_ID, LOST_REVISIONS, REVISION_LAG_MAX, SavedBackup};
+pub use crate::records::recovery::{
+    CLOSED_RANGE_ID, LOST_REVISIONS, REVISION_LAG_MAX, SavedBackup, lags_behind, revisions_in_reserve,
+};
 
 /// The most moves out of one cell at a time. Every request looks at all of them.
 pub const MOVES_MAX: usize = 128;
@@ -67,10 +69,11 @@ pub enum CellCommand {
     Leave,
     /// Be removed for good. The proposer has seen that every other cell can do without this one.
     Retire,
-    /// At the root: remove a cell that is lost for good, without its consent.
-    GiveUp(CellNumber),
-    /// Take the shards of lost cells, if these reports show that all other cells know of the losses.
-    Inherit(Vec<CellReport>),
+    /// At the root: remove a cell that is lost for good, without its consent. The revision is the leader's clock.
+    GiveUp(CellNumber, Option<Revision>),
+    /// Take the shards of lost cells, if these reports show that all other cells know of the losses. The revision is the leader's
+    /// clock.
+    Inherit(Vec<CellReport>, Option<Revision>),
     /// As [`Self::Join`], for an empty cluster that has replaced a lost cell without a backup.
     JoinInPlace(ClusterId, CellReport),
     /// Record that a backup of this cell was sent.
@@ -80,7 +83,8 @@ pub enum CellCommand {
 impl CellCommand {
     pub(crate) fn feature_level(&self) -> FeatureLevel {
         match self {
-            Self::GiveUp(_) | Self::Inherit(_) | Self::JoinInPlace(..) | Self::NoteBackup(_) => {
+            Self::GiveUp(_, Some(_)) | Self::Inherit(_, Some(_)) => FeatureLevel::CELLS_AT_CLOCK,
+            Self::GiveUp(..) | Self::Inherit(..) | Self::JoinInPlace(..) | Self::NoteBackup(_) => {
                 FeatureLevel::RECOVERY
             }
             Self::Migrate(MigrationCommand::Receive(part)) if part.has_jobs() => FeatureLevel::JOBS,

@@ -1,7 +1,8 @@
 //! What a cell records when the history of some names is lost: the ranges that it keeps closed, and its last backup.
+//! Also how close the cells keep their revisions, so that those of a lost cell have a bound.
 
 use crate::records::closure::ClosureRecord;
-use crate::records::federation::{CellSet, Federation, HistoryLoss, Shard};
+use crate::records::federation::{CELLS_MAX, CellSet, Federation, HistoryLoss, Shard};
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
@@ -9,11 +10,17 @@ use kunci_types::{ClosureId, Reason, ResourceName, ResourceScope, Revision, Slot
 
 pub use kunci_types::CLOSED_RANGE_ID;
 
-/// How many revisions a lost cell without a backup is taken to be ahead of the others at most. A cell at its top speed needs weeks
+/// How far a lost cell is taken to be ahead of the others at most, if the clock is no bound. A cell at its top speed needs weeks
 /// for them, and the skips for all 63 cells that can be lost leave most revisions unused.
 pub const LOST_REVISIONS: u64 = 1 << 43;
 /// A cell raises its revision to that of another cell which is this far ahead, so that [`LOST_REVISIONS`] is enough.
 pub const REVISION_LAG_MAX: u64 = LOST_REVISIONS / 4;
+/// A cell with this many events in a second uses revisions half as fast as the clock advances.
+const BUSY_EVENTS: u64 = 500_000 / CELLS_MAX;
+/// For how many seconds of its work a busy cell reports revisions in advance.
+const RESERVE_SECONDS: u64 = 30;
+/// A cell that is ahead of the clock may lag behind another by this part of its lead.
+const LAG_PER_LEAD: u64 = 1_024;
 /// How many runs of slots the reason of a closed range names.
 const RUNS_NAMED_MAX: usize = 3;
 
@@ -89,6 +96,19 @@ impl SavedBackup {
         namespaces.dedup();
         namespaces
     }
+}
+
+/// How many revisions a cell reports in advance after a second with this many events. It may be lost before its next report.
+pub const fn revisions_in_reserve(events: u64) -> u64 {
+    if events < BUSY_EVENTS { 0 } else { events.saturating_mul(CELLS_MAX * RESERVE_SECONDS) }
+}
+
+/// Whether a cell at the revision `own` has to raise it to the one that another cell has reported.
+///
+/// A cell with a `reserve` gets ahead by its own work. Two such cells would drive each other up if they took each other's reserves.
+pub fn lags_behind(theirs: Revision, own: Revision, reserve: u64, clock: Revision) -> bool {
+    let (lag, lead) = (theirs.get().saturating_sub(own.get()), own.get().saturating_sub(clock.get()));
+    lag > REVISION_LAG_MAX || (theirs > clock && lag > reserve.saturating_mul(2).max(lead / LAG_PER_LEAD))
 }
 
 /// The runs of the slots for which `is_meant` holds.

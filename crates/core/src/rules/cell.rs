@@ -4,6 +4,7 @@ mod closed;
 mod join;
 mod learn;
 mod lost;
+mod lost_tokens;
 mod moves;
 mod ownership;
 mod removal;
@@ -55,8 +56,8 @@ impl LockTable {
             CellCommand::Migrate(command) => return self.migrate(effects, command),
             CellCommand::Leave => return self.leave(),
             CellCommand::Retire => self.retire(effects),
-            CellCommand::GiveUp(cell) => return self.give_up(effects, *cell),
-            CellCommand::Inherit(reports) => return self.inherit(effects, reports),
+            CellCommand::GiveUp(cell, clock) => return self.give_up(effects, *cell, *clock),
+            CellCommand::Inherit(reports, clock) => return self.inherit(effects, reports, *clock),
             CellCommand::JoinInPlace(cluster, report) => {
                 return self.join_in_place(effects, *cluster, report);
             }

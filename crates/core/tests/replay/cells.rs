@@ -2,6 +2,7 @@
 //!
 //! `! copy a b` keeps a table as it is, for a late report or a backup. `! restore a b REVISION CLOSE_FOR` makes a new cluster of it.
 
+mod clock;
 mod edges;
 mod live;
 
@@ -113,10 +114,10 @@ impl Clusters {
             ["join-in-place", from] => CellCommand::JoinInPlace(id_of(own), report(from)),
             ["give-up", name] => {
                 let at = table.federation().unwrap().cells.iter().position(|cell| cell.name == name);
-                CellCommand::GiveUp(at.and_then(CellNumber::new).unwrap())
+                CellCommand::GiveUp(at.and_then(CellNumber::new).unwrap(), None)
             }
             ["inherit", ref others @ ..] => {
-                CellCommand::Inherit(others.iter().map(|name| report(name)).collect())
+                CellCommand::Inherit(others.iter().map(|name| report(name)).collect(), None)
             }
             ["note-backup"] => CellCommand::NoteBackup(SavedBackup {
                 revision: table.revision(),
@@ -136,6 +137,9 @@ impl Clusters {
             }
             ["advance", what] => CellCommand::Advance(shard(what)),
             ["abort", what] => CellCommand::Abort(shard(what)),
+            ["at-clock", clock, ref step @ ..] => {
+                table.at_clock(self.command(own, step, now)?, Revision::new(clock.parse().unwrap()))
+            }
             ["leave"] => CellCommand::Leave,
             ["retire"] => CellCommand::Retire,
             ["closures-of", from] => {

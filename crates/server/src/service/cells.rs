@@ -7,6 +7,7 @@ mod join;
 mod lost;
 mod migrate;
 mod moves;
+mod pace;
 mod relay;
 mod removal;
 mod reports;
@@ -33,6 +34,7 @@ use kunci_replica::{ClusterId, LogAnswer};
 use kunci_types::{ResourceName, Revision};
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use tokio::sync::watch;
 
@@ -45,6 +47,8 @@ pub(super) struct CellWork {
     obstacles: Mutex<BTreeMap<Revision, Vec<ResourceName>>>,
     /// The cells that have said that they can take jobs. A cluster's level never falls, so each is asked once.
     fit_for_jobs: Mutex<Vec<ClusterId>>,
+    /// How many revisions this leader has last reported in advance.
+    reserve: AtomicU64,
 }
 
 impl Service {

@@ -6,6 +6,16 @@ use kunci_harness::node::{Node, free_port};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// Checks that a token is larger than `last`, and comes from the clock without being ahead of it.
+#[track_caller]
+pub(super) fn assert_follows_at_the_clock(last: u64, next: u64) {
+    let clock = u64::try_from(kunci_process::since_1970().as_micros()).unwrap();
+    assert!(
+        last < next && (clock - 86_400_000_000..=clock).contains(&next),
+        "{next} after {last}, at {clock}"
+    );
+}
+
 /// Two cells, and a backup of the cell `lost` from when it owned `kept` and `left`. Then `left` has moved, and the cell has died.
 /// Also returns the last token of `kept`.
 fn after_loss(lost: u16, name: &str, other: &str) -> (DevCells, u64) {
@@ -55,6 +65,33 @@ fn a_restored_cell_grants_only_after_its_join_and_never_what_has_left_it() {
 #[test]
 fn a_restored_root_grants_only_after_its_join_and_never_what_has_left_it() {
     replace(0, "root", "cell-1");
+}
+
+#[test]
+fn tokens_grow_when_all_cells_are_lost_and_restored_from_the_same_backups_twice() {
+    let (cells, names) = (DevCells::start("2"), ["root", "cell-1"]);
+    cells.done(0, "cells assign cell-1 cell-1");
+    (0..2).for_each(|cell| drop(cells.done(cell, &format!("backup save {}", names[usize::from(cell)]))));
+    let mut last = names.map(|name| token(&cells.json(0, &format!("acquire {name}/first"))));
+    (0..2).for_each(|cell| cells.kill(cell));
+
+    for turn in 0..2 {
+        let nodes = names.map(|name| {
+            cells.done(0, &format!("backup restore {name} --data {name}-{turn} --close-for 0s"));
+            restored_node(cells.directory.path(), &format!("{name}-{turn}"), &[])
+        });
+        let at = |cell: usize, words: &str| format!("{words} --endpoints {}", nodes[cell].http());
+        let joins = |cell: usize| {
+            let join = format!("cells join {} {} --replace --within 1s", names[cell], nodes[cell].http());
+            run(&mut cells.at(0, &at(1 - cell, &join))).code == Some(0)
+        };
+        until("both serve", || ([0, 1].map(joins) == [true; 2]).then_some(()));
+
+        for (name, last) in names.iter().zip(&mut last) {
+            let next = token(&cells.json(0, &at(0, &format!("acquire {name}/first --try"))));
+            assert_follows_at_the_clock(std::mem::replace(last, next), next);
+        }
+    }
 }
 
 #[test]

@@ -79,14 +79,24 @@ impl RandomHistory {
                 .iter()
                 .any(|one| one.number() == Some(number) || view.cell(number).unwrap().cluster == one.id)
         };
-        cell(CellCommand::GiveUp(self.random.any(view.others().iter().filter(|number| !runs(*number)))?))
+        let lost = self.random.any(view.others().iter().filter(|number| !runs(*number)))?;
+        self.at_clock(at, CellCommand::GiveUp(lost, None))
     }
 
     /// A leader passes on the last reports that it has.
     pub(super) fn inherit(&self, at: usize) -> Option<Command> {
         self.view(at).filter(|view| view.has_lost_shards())?;
         let reports = self.others(at).filter_map(|other| self.report_of(other)).map(without_moves);
-        cell(CellCommand::Inherit(reports.collect()))
+        self.at_clock(at, CellCommand::Inherit(reports.collect(), None))
+    }
+
+    fn at_clock(&self, at: usize, command: CellCommand) -> Option<Command> {
+        cell(self.table(at).at_clock(command, Some(self.clock())))
+    }
+
+    /// The wall clock as a revision.
+    pub(super) fn clock(&self) -> Revision {
+        Revision::new(self.wall_time().as_ms() * 1_000).unwrap()
     }
 
     pub(super) fn note_backup(&self, at: usize) -> Option<Command> {
@@ -119,15 +129,15 @@ impl RandomHistory {
         let drained: Vec<_> =
             news.view.moves.iter().filter(|one| one.to == view.me && one.phase.seal().is_some()).collect();
         if drained.is_empty() || self.table(at).feature_level() < FeatureLevel::LIVE_MOVES {
-            return cell(CellCommand::Learn(news));
+            return self.at_clock(at, CellCommand::Learn(news));
         }
         // A cell first learns the rest of the report, and drops what it has left of a drained shard.
         let rest = without_moves(&news);
         if view.news_in(&rest).is_some() || !view.is_confirmed() {
-            return cell(CellCommand::Learn(rest));
+            return self.at_clock(at, CellCommand::Learn(rest));
         }
         let is_clean = drained.iter().all(|one| discard_step(self.table(at), &one.shard.namespace).is_none());
-        cell(CellCommand::Learn(news.clone())).filter(|_| is_clean)
+        self.at_clock(at, CellCommand::Learn(news.clone())).filter(|_| is_clean)
     }
 
     /// A cell takes the root's settings, and a restored root the closures of another cell.

@@ -176,8 +176,8 @@ impl CommandKind {
             CellCommand::Abort(_) => Self::AbortMove,
             CellCommand::Leave => Self::Leave,
             CellCommand::Retire => Self::Retire,
-            CellCommand::GiveUp(_) => Self::GiveUp,
-            CellCommand::Inherit(_) => Self::Inherit,
+            CellCommand::GiveUp(..) => Self::GiveUp,
+            CellCommand::Inherit(..) => Self::Inherit,
             CellCommand::JoinInPlace(..) => Self::JoinInPlace,
             CellCommand::NoteBackup(_) => Self::NoteBackup,
             CellCommand::Migrate(step) => match step {

@@ -5,7 +5,7 @@ use super::cluster::{ModelBackup, ModelCluster};
 use super::history::RandomHistory;
 use super::log::LoggedStep;
 use super::phase::HistoryPhase;
-use kunci_core::cell::{ClusterId, REVISION_LAG_MAX};
+use kunci_core::cell::ClusterId;
 use kunci_core::command::Command;
 use kunci_core::{LockTable, RestoreDoubt, RestoreInputs, RestoredKind};
 use kunci_types::{CloseFor, ReplicationMode, Revision};
@@ -86,9 +86,9 @@ impl RandomHistory {
         let has_kept_up = |(index, other): (usize, &ModelCluster)| {
             index != at
                 && other.table.federation().is_some_and(|view| view.is_confirmed())
-                && other.table.revision().get() + REVISION_LAG_MAX >= self.largest_revision
+                && self.has_kept_up(other, self.largest_revision)
         };
-        let needs_floor = self.largest_revision >= self.wall_time().as_ms() * 1_000
+        let needs_floor = self.largest_revision >= self.clock().get()
             && !(alone.is_none() && self.clusters.iter().enumerate().any(has_kept_up));
         let restored = |has_floor: bool| {
             backup.table.revision_after_restore(RestoreInputs {

@@ -9,6 +9,7 @@ use kunci_core::{FeatureLevel, LockTable};
 use kunci_types::{ReplicationMode, Revision};
 
 const CLUSTERS_MAX: usize = 3;
+const SILENCE_MS: u64 = 3_000;
 /// More revisions than a history uses between two restores, or at one side of a split.
 const REVISIONS_AHEAD: u64 = 1 << 24;
 
@@ -70,10 +71,9 @@ impl RandomHistory {
         let Some(view) = self.table(at).federation().filter(|view| !view.others().is_empty()).cloned() else {
             return;
         };
-        // The leaders keep the revisions of all cells this close to each other.
-        let is_close = |other: &ModelCluster| {
-            self.table(at).revision().get() <= other.table.revision().get() + REVISION_LAG_MAX
-        };
+        // The lost cell has to be silent for a while.
+        self.idle_ms += SILENCE_MS;
+        let is_close = |other: &ModelCluster| self.has_kept_up(other, self.table(at).revision().get());
         let mut cells = self.clusters.iter().filter(|one| one.table.federation().is_some());
         let is_ready =
             cells.all(|one| is_close(one) && one.table.feature_level() >= FeatureLevel::LIVE_MOVES);
@@ -88,6 +88,13 @@ impl RandomHistory {
             self.form(lost.name, FeatureLevel::NEWEST);
             self.clusters.last_mut().unwrap().replaces = Some((view.id, view.me));
         }
+    }
+
+    /// Whether a cell is as close to this revision of another as its leader would keep it. One that is only a little ahead of the clock
+    /// doesn't count, since the clock may pass it before the recovery.
+    pub(super) fn has_kept_up(&self, cell: &ModelCluster, revision: u64) -> bool {
+        let (own, clock) = (cell.table.revision().get(), self.clock().get());
+        revision < clock || (own > clock + REVISION_LAG_MAX && revision <= own + REVISION_LAG_MAX)
     }
 
     /// Whether each cell lists exactly the running ones, and none is being removed.

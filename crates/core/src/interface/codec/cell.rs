@@ -34,6 +34,8 @@ const GIVE_UP: u8 = 13;
 const INHERIT: u8 = 14;
 const JOIN_IN_PLACE: u8 = 15;
 const NOTE_BACKUP: u8 = 16;
+const GIVE_UP_AT_CLOCK: u8 = 17;
+const INHERIT_AT_CLOCK: u8 = 18;
 
 /// This tag and the standing may come before a cell's name, whose length begins with a zero.
 const WITH_STANDING: u8 = 0x80;
@@ -120,10 +122,14 @@ pub(super) fn write(writer: &mut ByteWriter, tag: u8, command: &CellCommand) {
         }
         CellCommand::Leave => writer.u8(LEAVE),
         CellCommand::Retire => writer.u8(RETIRE),
-        CellCommand::GiveUp(cell) => writer.bytes.extend([GIVE_UP, cell.get()]),
-        CellCommand::Inherit(reports) => {
-            writer.u8(INHERIT);
+        CellCommand::GiveUp(cell, clock) => {
+            writer.bytes.extend([clock.map_or(GIVE_UP, |_| GIVE_UP_AT_CLOCK), cell.get()]);
+            clock.iter().for_each(|clock| writer.u64(clock.get()));
+        }
+        CellCommand::Inherit(reports, clock) => {
+            writer.u8(clock.map_or(INHERIT, |_| INHERIT_AT_CLOCK));
             writer.list(reports, write_report);
+            clock.iter().for_each(|clock| writer.u64(clock.get()));
         }
         CellCommand::NoteBackup(saved) => {
             writer.u8(NOTE_BACKUP);
@@ -158,8 +164,12 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Decoded<CellCommand> {
         MIGRATE => CellCommand::Migrate(migration::read(reader)?),
         LEAVE => CellCommand::Leave,
         RETIRE => CellCommand::Retire,
-        GIVE_UP => CellCommand::GiveUp(read_cell_number(reader)?),
-        INHERIT => CellCommand::Inherit(reader.list("reports", read_report)?),
+        GIVE_UP => CellCommand::GiveUp(read_cell_number(reader)?, None),
+        GIVE_UP_AT_CLOCK => CellCommand::GiveUp(read_cell_number(reader)?, Some(reader.revision()?)),
+        INHERIT => CellCommand::Inherit(reader.list("reports", read_report)?, None),
+        INHERIT_AT_CLOCK => {
+            CellCommand::Inherit(reader.list("reports", read_report)?, Some(reader.revision()?))
+        }
         JOIN_IN_PLACE => CellCommand::JoinInPlace(read_cluster_id(reader)?, read_report(reader)?),
         NOTE_BACKUP => CellCommand::NoteBackup(recovery::read_backup(reader)?),
         found => return Err(DecodeError::Meaningless { what: "command of a cell", found: found.into() }),

@@ -4,6 +4,7 @@
 //! reports together have every decision of the lost cell that anyone will ever hear of. Only then does the root inherit its shards,
 //! and does the source of a sealed move to it take that shard back. All these names are closed until an operator opens them.
 
+use super::lost_tokens::above_lost;
 use crate::records::cell::{
     CellNumber, CellRecord, CellRefusal, CellReport, CellSet, CellStep, Federation, HistoryLoss,
     LOST_REVISIONS, Placement, Shard,
@@ -51,7 +52,12 @@ impl Federation {
 
 impl LockTable {
     /// A restored root may do this before it is confirmed, since it would wait for the lost cell for ever.
-    pub(super) fn give_up(&mut self, effects: &mut Effects, number: CellNumber) -> Result<(), CellRefusal> {
+    pub(super) fn give_up(
+        &mut self,
+        effects: &mut Effects,
+        number: CellNumber,
+        clock: Option<Revision>,
+    ) -> Result<(), CellRefusal> {
         let view = self.federation().cloned().ok_or(CellRefusal::NoFederation)?;
         let record = match view.cell(number) {
             _ if number == CellNumber::ROOT => return Err(CellRefusal::IsRoot),
@@ -62,7 +68,7 @@ impl LockTable {
             Some(_) | None => return Err(CellRefusal::UnknownCell),
         };
         // A restored cell skips from the root's revision, and the cluster that it replaces may have come near the lost cell's.
-        let floor = above_lost(self.head.revision)?;
+        let floor = with_room(above_lost(self.head.revision, clock))?;
         let revision = self.add_cell_event(effects, floor, (CellStep::GaveUp, number), None);
         self.change_federation(|view| {
             view.set_cell(usize::from(number.get()), record);
@@ -79,6 +85,7 @@ impl LockTable {
         &mut self,
         effects: &mut Effects,
         reports: &[CellReport],
+        clock: Option<Revision>,
     ) -> Result<(), CellRefusal> {
         reports.iter().for_each(|report| self.learn(effects, report));
         let is_due =
@@ -87,7 +94,7 @@ impl LockTable {
         let believed = reports.iter().filter(|report| view.believes(&report.view));
         let revisions =
             believed.map(|report| report.revision).chain(view.placements.iter().map(|(_, one)| one.epoch));
-        let floor = above_lost(revisions.fold(self.head.revision, Revision::max))?;
+        let floor = with_room(above_lost(revisions.fold(self.head.revision, Revision::max), clock))?;
         for (shard, lost) in view.lost_shards().collect::<Vec<_>>() {
             self.treat_as_restored(effects, &shard, LOST_REVISIONS);
             let epoch = self.add_cell_event(effects, floor, (CellStep::Inherited, lost), Some(&shard));
@@ -102,14 +109,8 @@ impl LockTable {
     }
 }
 
-/// A revision above all that a lost cell can have used, if `highest` is that of the other cells.
-fn above_lost(highest: Revision) -> Result<Revision, CellRefusal> {
-    #[cfg(kunci_inject)]
-    if crate::injected::is(crate::injected::Bug::InheritsWithoutSkip) {
-        return Ok(highest);
-    }
+/// Refuses a floor that leaves too few revisions for the work of the cell.
+fn with_room(floor: u64) -> Result<Revision, CellRefusal> {
     let too_many = CellRefusal::TooMany { what: "revisions", max: Revision::MAX.get() };
-    // As many revisions again are left for the work of the cell.
-    let has_room = Revision::new(highest.get() + 2 * LOST_REVISIONS).is_some();
-    Revision::new(highest.get() + LOST_REVISIONS).filter(|_| has_room).ok_or(too_many)
+    Revision::new(floor + LOST_REVISIONS).and(Revision::new(floor)).ok_or(too_many)
 }

@@ -44,7 +44,7 @@ fn the_root_inherits_only_if_it_has_as_many_revisions_left_as_it_skips() {
         let mut clusters = two_cells(&[SEAL, RECEIVE, loss]);
         let mut report = clusters.table("us").cell_report().unwrap();
         report.revision = Revision::new(Revision::MAX.get() - left).unwrap();
-        at_root(&mut clusters, CellCommand::Inherit(vec![report])).contains("TooMany")
+        at_root(&mut clusters, CellCommand::Inherit(vec![report], None)).contains("TooMany")
     };
     assert_eq!([2 * LOST_REVISIONS, 2 * LOST_REVISIONS - 1].map(is_refused), [false, true]);
 }

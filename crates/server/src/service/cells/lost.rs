@@ -3,11 +3,7 @@
 use crate::service::{AdmittedCall, Refused, Service, refusal};
 use futures::future::join_all;
 use kunci_api::wire::{Code, Problem};
-use kunci_core::cell::{
-    CellCommand, CellNumber, CellRefusal, CellReport, Federation, Placements, REVISION_LAG_MAX,
-};
-use kunci_core::command::{Command, RaiseRevision};
-use kunci_types::Revision;
+use kunci_core::cell::{CellCommand, CellNumber, CellRefusal, CellReport, Federation, Placements};
 use std::sync::Arc;
 
 impl Service {
@@ -20,7 +16,11 @@ impl Service {
     ) -> Result<bool, Box<Refused>> {
         if !view.is_lost(cell) {
             self.check_may_give_up(view, cell).await.map_err(|problem| self.refuse(*problem))?;
-            self.change_cell(CellCommand::GiveUp(cell), admitted).await?;
+            let command = self
+                .at_clock(CellCommand::GiveUp(cell, None))
+                .await
+                .map_err(|problem| self.refuse(*problem))?;
+            self.change_cell(command, admitted).await?;
             tracing::warn!(cell = view.name_of(cell), "a cell was given up as lost");
             return Ok(false);
         }
@@ -69,23 +69,10 @@ impl Service {
             let view = Arc::new(Federation { placements, moves: Vec::new(), ..(*report.view).clone() });
             Some(CellReport { view, ..report })
         };
-        view.others().iter().map(report_of).collect::<Option<_>>().map(CellCommand::Inherit)
-    }
-
-    /// Raises this cell's revision if another's is far ahead, as after its restore. So the tokens of a lost cell have a known bound.
-    ///
-    /// A restored cell that still waits is left out: it skips from each other cell's revision, and would skip from its own again.
-    pub(super) async fn keep_up_with(&self, report: &CellReport) -> Result<(), Box<Problem>> {
-        let floor = report.revision.min(Revision::FLOOR_MAX);
-        let is_due = floor.get().saturating_sub(self.local_revision().get()) > REVISION_LAG_MAX
-            && report.view.is_confirmed()
-            && self.federation().is_some_and(|view| view.is_confirmed());
-        if is_due {
-            self.replica
-                .propose(Command::RaiseRevision(RaiseRevision { floor }))
-                .await
-                .map_err(refusal::undecided)?;
-        }
-        Ok(())
+        view.others()
+            .iter()
+            .map(report_of)
+            .collect::<Option<_>>()
+            .map(|reports| CellCommand::Inherit(reports, None))
     }
 }

@@ -32,15 +32,19 @@ impl Service {
         join4(others, self.take_own_steps(), self.drive_live_moves(), self.discard_after_moves()).await;
     }
 
-    /// This cell's report, as soon as its view isn't of the `known` version. `None` if it stays so for a while.
+    /// This cell's report, as soon as its view isn't of the `known` version. `None` if it stays so for a while, unless the cell's
+    /// work meanwhile takes it ahead of the clock.
     pub(super) async fn report_after(&self, known: Option<u64>) -> Result<Option<CellReport>, Box<Problem>> {
-        let mut changes = self.federation_changes();
+        let (mut changes, events_before) = (self.federation_changes(), self.events_applied());
         drop(
             timeout(REPORT_WITHIN, changes.wait_for(|view| view.as_ref().map(|view| view.version) != known))
                 .await,
         );
         let read = self.replica.read(|table| table.cell_report()).await.map_err(refusal::undecided)?;
-        Ok(read.value.filter(|report| Some(report.view.version) != known))
+        let events = self.events_applied() - events_before;
+        Ok(read.value.and_then(|report| {
+            self.with_reserve(&report, events).or((Some(report.view.version) != known).then_some(report))
+        }))
     }
 
     /// Keeps one request for a report open at another cell.
@@ -104,7 +108,7 @@ impl Service {
         // A drained shard comes without records, so those that this cell still has of it must go before it takes over.
         if !drained.is_empty() {
             let view = Arc::new(Federation { moves: Vec::new(), ..(*news.view).clone() });
-            self.commit_step(CellCommand::Learn(CellReport { view, ..news })).await?;
+            self.commit_news(CellReport { view, ..news }).await?;
             if !self.federation().is_some_and(|view| view.is_confirmed()) {
                 return Ok(());
             }
@@ -112,7 +116,14 @@ impl Service {
                 self.discard_strays(&one.shard.namespace).await?;
             }
         }
-        self.commit_step(CellCommand::Learn(news)).await
+        self.commit_news(news).await
+    }
+
+    /// Only the confirmation of a restored cell needs the clock.
+    async fn commit_news(&self, news: CellReport) -> Result<(), Box<Problem>> {
+        let is_restored = self.federation().is_some_and(|view| view.restore.is_some());
+        let command = CellCommand::Learn(news);
+        self.commit_step(if is_restored { self.at_clock(command).await? } else { command }).await
     }
 
     /// A restored root takes the newest closures before it is confirmed, or else it would lift them in all cells.
@@ -149,7 +160,9 @@ impl Service {
             if self.may_retire(&view) {
                 self.try_step(CellCommand::Retire).await;
             }
-            if let Some(command) = self.inheritance(&view) {
+            if let Some(command) = self.inheritance(&view)
+                && let Ok(command) = self.at_clock(command).await
+            {
                 self.try_step(command).await;
             }
             let ready = self.cell.contacts.ready(&view);

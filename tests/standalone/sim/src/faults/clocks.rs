@@ -54,9 +54,11 @@ fn set_slew(sim: &Simulation, name: &str, slew_ppm: i32) {
 /// The wall clock of one machine, or of all, jumps by up to a year. This must not affect anything.
 pub(super) async fn wall_step(sim: Simulation, mut random: Seeded) -> bool {
     const YEAR: u64 = 365 * 86_400;
-    // A restore skips tokens by the age of its backup, and a federation has too few for years.
-    let far = if sim.plan().cells.is_some_and(|cells| cells.losses > 0) { YEAR / 52 } else { YEAR };
-    let most = if random.below(2) == 0 { 10 } else { far };
+    // The tokens of a lost cell continue at the clock, so the product promises them only if the clocks are about right.
+    if sim.plan().cells.is_some_and(|cells| cells.losses > 0) {
+        return false;
+    }
+    let most = if random.below(2) == 0 { 10 } else { YEAR };
     let seconds = i64::try_from(random.below(2 * most)).unwrap_or(0) - i64::try_from(most).unwrap_or(0);
     let mut nodes = sim.running();
     if random.below(2) == 0 {
