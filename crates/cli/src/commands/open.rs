@@ -27,12 +27,15 @@ Opening a single resource also lets its job run again, if that is done or has us
 The command never ends a lock-delay, because the old holder may still write. It lists the
 resources that are still done, or that a delay keeps closed.
 
-A restore or the loss of a cell closes names too. If the same names also have a maintenance block,
-the first call ends only the maintenance block, and a second call ends the other closure. The
-exception is `open --all` outside a federation, which ends both at once.
+A restore closes names too. If a resource also has a maintenance block, the first call ends only
+that block, and a second call opens the resource. `open --all` ends both at once.
+
+In a federation, only --cell ends what the restore or the loss of a cell has closed. So a deploy
+script or a repeated call never opens names whose old holders may still work.
 
   kunci open orders/ --prefix   after `kunci close orders/ --prefix`
   kunci open --all              after a restore; also opens the locks held in the backup
+  kunci open --all --cell eu    the same after the restore of the cell eu
   kunci open nightly-report     let a job run again in this period";
 
 /// `kunci open`.
@@ -44,6 +47,10 @@ pub(crate) struct OpenArgs {
     /// End only the closure (maintenance block) with this id, and nothing else.
     #[arg(long, value_parser = ClosureId::parse)]
     id: Option<ClosureId>,
+    /// In a federation: end what a restore or a loss has closed in this cell, and no maintenance block. First make sure that no
+    /// old holder still works.
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    cell: Option<String>,
     #[command(flatten)]
     retry: RetryArgs,
     #[command(flatten)]
@@ -51,7 +58,7 @@ pub(crate) struct OpenArgs {
 }
 
 /// What the calls of one `kunci open` did together.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct OpenedJson {
     /// Always `true`, as in the server's answer to each call.
@@ -67,7 +74,7 @@ struct OpenedJson {
     /// The resources that were held in a restored backup, and that `--all` has opened.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     opened_resources: Vec<String>,
-    /// The closures of restores that were left, because the command has ended a maintenance block.
+    /// The closures of restores and losses that were left, because the command may not have been meant for them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     left: Vec<CellClosure>,
     /// The closures that still cover the scope or a part of it.
@@ -107,14 +114,79 @@ impl CellClosure {
 pub(crate) async fn run(args: &OpenArgs, output: &Output) -> Result<Exit, Failure> {
     let scope = args.scope.read()?;
     let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
-    let body = explain_delay(&calls, retry_timeout, output, open(&calls, &scope, args.id.as_ref())).await?;
+    let opened = async {
+        match &args.cell {
+            Some(cell) => open_in_cell(&calls, cell, &scope, args.id.as_ref()).await,
+            None => open(&calls, &scope, args.id.as_ref()).await.map(Some),
+        }
+    };
+    let Some(body) = explain_delay(&calls, retry_timeout, output, opened).await? else {
+        return Err(Failure::new(Exit::Refused, "this cluster belongs to no federation: leave --cell out"));
+    };
     output.answer(&body, |body| human_form(&scope, body))?;
     check_confirmed(&body.unconfirmed_cells)?;
     if !body.not_done.is_empty() {
         let text = format!("{scope} may still be closed: {}; repeat the command", body.not_done.join("; "));
         return Err(Failure::new(Exit::Unknown, text).without_body());
     }
+    let names_delay =
+        !matches!(&scope, ResourceScope::Prefix(prefix) if !prefix.is_empty()) && args.id.is_none();
+    if calls.is_in_federation()
+        && body.already
+        && (!body.left.is_empty() || (names_delay && body.delayed.has_restored()))
+    {
+        let text = format!(
+            "nothing was opened: the restore or the loss of a cell keeps {scope} closed, and only --cell ends that"
+        );
+        return Err(Failure::new(Exit::Refused, text).without_body());
+    }
     Ok(Exit::Done)
+}
+
+/// Ends what a restore or a loss has closed in one cell, and asks no other cell. `None` outside a federation.
+async fn open_in_cell(
+    calls: &Calls,
+    cell: &str,
+    scope: &ResourceScope,
+    only: Option<&ClosureId>,
+) -> Result<Option<OpenedJson>, Error> {
+    let calls = &calls.in_cell(cell);
+    let closures = calls.closures().await?.closures;
+    if !calls.is_in_federation() {
+        return Ok(None);
+    }
+    let mut body = OpenedJson { opened: true, already: true, ..OpenedJson::default() };
+    let is_all = *scope == ResourceScope::everything() && only.is_none();
+    for closure in closures {
+        let Some(closed) = scope_of(&closure) else { continue };
+        if is_of_one_cell(&closure) && closed == *scope && only.is_none_or(|id| id.as_str() == closure.id) {
+            body.already &= calls.open(&closure.id).await?.body.already;
+            body.ended.extend(is_all.then(|| CellClosure { cell: Some(cell.to_owned()), closure }));
+        } else if closed.overlaps(scope) {
+            body.still_closed.push(closure);
+        }
+    }
+    if let (ResourceScope::Resource(resource), None) = (scope, only)
+        && DelayedNames::find(calls, scope).await.has_restored()
+    {
+        body.already &= calls.open_resource(resource).await?.already;
+    }
+    body.delayed = DelayedNames::find(calls, scope).await;
+    if is_all {
+        body.open_restored(calls).await?;
+    }
+    Ok(Some(body))
+}
+
+impl OpenedJson {
+    /// Opens the listed resources that were held in a restored backup.
+    async fn open_restored(&mut self, calls: &Calls) -> Result<(), Error> {
+        self.opened_resources = self.delayed.open_restored(calls).await?;
+        self.already &= self.opened_resources.is_empty();
+        let unlisted = |why| format!("what was held in a backup couldn't be listed ({why})");
+        self.not_done.extend(self.delayed.not_listed.iter().map(unlisted));
+        Ok(())
+    }
 }
 
 async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) -> Result<OpenedJson, Error> {
@@ -128,34 +200,29 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
         shared.chain(all.own.into_iter().map(|(cell, closure)| (Some(cell), closure))).collect();
     // A caller may close a resource that it may not read. That closure isn't listed, so its expected id is ended too.
     let expected = only.map_or_else(|| derived_id(scope), ClosureId::to_string);
-    let mut ids = Vec::from_iter(
-        closures.iter().all(|(_, closure)| closure.id != expected).then_some((None, expected)),
-    );
-    // Whoever ends a maintenance block, such as a deploy script, may not know of a recovery. But on a lone cluster, scripts count
-    // on `open --all` to end both.
+    let mut ids =
+        Vec::from_iter(closures.iter().all(|(_, closure)| closure.id != expected).then_some(expected));
+    // Whoever ends a maintenance block, such as a deploy script, may not know of a recovery. In a federation, a call is also repeated
+    // long after its block has ended, when a lost cell is back. But on a lone cluster, scripts count on `open --all` to end both.
     let is_block =
         |closure: &ClosureBody| !is_of_one_cell(closure) && scope_of(closure).as_ref() == Some(scope);
-    let spares_restores = only.is_none()
-        && (!is_all || calls.is_in_federation())
-        && closures.iter().any(|(_, closure)| is_block(closure));
+    let spares_restores = calls.is_in_federation()
+        || (only.is_none() && !is_all && closures.iter().any(|(_, closure)| is_block(closure)));
     let (mut still_closed, mut ended, mut left) = (Vec::new(), Vec::new(), Vec::new());
     for (cell, closure) in closures {
         let Some(closed) = scope_of(&closure) else { continue };
-        if spares_restores && is_of_one_cell(&closure) && closed == *scope {
+        let is_named = closed == *scope && only.is_none_or(|id| id.as_str() == closure.id);
+        if is_named && spares_restores && is_of_one_cell(&closure) {
             left.push(CellClosure { cell, closure });
-        } else if closed == *scope && only.is_none_or(|id| id.as_str() == closure.id) {
-            ids.push((cell.clone(), closure.id.clone()));
+        } else if is_named {
+            ids.push(closure.id.clone());
             ended.extend(is_all.then_some(CellClosure { cell, closure }));
         } else if closed.overlaps(scope) {
             still_closed.push(closure);
         }
     }
     let (mut already, mut job, mut unconfirmed_cells) = (true, false, Vec::new());
-    // A cell's own closures come first, since they can be ended while the root is down.
-    for (cell, id) in ids.iter().filter_map(|(cell, id)| cell.as_ref().zip(Some(id))) {
-        already &= calls.in_cell(cell).open(id).await?.body.already;
-    }
-    for (_, id) in ids.iter().filter(|(cell, _)| cell.is_none()) {
+    for id in &ids {
         let opened = calls.open(id).await?;
         already &= opened.body.already;
         // A cell that confirms a change has the earlier ones too.
@@ -169,26 +236,23 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
             Err(error) => not_done.push(as_not_done(error, already)?),
         }
     }
-    let mut delayed = DelayedNames::find(calls, scope).await;
-    let mut opened_resources = Vec::new();
-    if is_all && !spares_restores {
-        opened_resources = delayed.open_restored(calls).await?;
-        already &= opened_resources.is_empty();
-        let unlisted = |why| format!("what was held in a backup couldn't be listed ({why})");
-        not_done.extend(delayed.not_listed.iter().map(unlisted));
-    }
-    Ok(OpenedJson {
+    let delayed = DelayedNames::find(calls, scope).await;
+    let mut body = OpenedJson {
         opened: true,
         already,
         job,
         ended,
-        opened_resources,
+        opened_resources: Vec::new(),
         left,
         still_closed,
         delayed,
         unconfirmed_cells,
         not_done,
-    })
+    };
+    if is_all && !spares_restores {
+        body.open_restored(calls).await?;
+    }
+    Ok(body)
 }
 
 /// The reason to report if a resource's cell can't be reached after a closure has ended. As an error, it would give the exit code
@@ -209,10 +273,13 @@ fn human_form(scope: &ResourceScope, body: &OpenedJson) -> String {
     let done = format!("{scope}: {}{job}", if body.already { "nothing to open" } else { "opened" });
     let ended = body.ended.iter().map(CellClosure::name).chain(held_in_backup(&body.opened_resources));
     let done = ended.fold(done, |text, line| format!("{text}\n  ended {line}"));
-    let again = if *scope == ResourceScope::everything() { "kunci open --all" } else { "kunci open" };
-    let advice =
-        format!("when no holder of the lost cluster can still be working, a second `{again}` ends that");
-    let left = body.left.iter().map(|one| format!("{}: {advice}", one.line()));
+    let left = body.left.iter().map(|one| {
+        let cell = one.cell.as_deref().unwrap_or("NAME");
+        format!(
+            "{}: when no holder of the lost cluster can still be working, add `--cell {cell}` to end that",
+            one.line()
+        )
+    });
     let rest = left.chain(body.still_closed.iter().map(kinds::closure)).chain(body.delayed.lines());
     rest.fold(done, |text, line| format!("{text}\n  but {line}"))
 }

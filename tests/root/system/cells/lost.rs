@@ -1,6 +1,7 @@
 //! Going on without a cell that is lost and has no backup.
 
 use super::outdated::{findings, redis, replace};
+use super::restore::assert_follows_at_the_clock;
 use super::{DevCells, exits, lease, lone_node, pairs, run, token};
 use kunci_harness::cluster::{cluster, signal, until};
 use kunci_harness::node::{Node, call};
@@ -41,8 +42,8 @@ fn a_lost_cell_is_given_up_by_one_command_and_its_names_stay_closed_until_they_a
     assert!(findings(&cells, 2).contains(&"names_closed root".to_owned()));
     cells.done(2, "token-floor 5000");
     assert!(cells.json(2, "policy ttlMsMax=7200000").get("unconfirmedCells").is_none());
-    cells.done(2, "open jobs/ --prefix");
-    assert!(token(&cells.json(2, "acquire jobs/1 --try")) > last + (1 << 40));
+    cells.done(2, "open jobs/ --prefix --cell root");
+    assert_follows_at_the_clock(last, token(&cells.json(2, "acquire jobs/1 --try")));
     cells.done(0, "cells remove cell-2");
 }
 
@@ -119,8 +120,8 @@ fn an_empty_cluster_replaces_a_root_without_a_backup_and_takes_the_settings_of_t
     assert!(cells.done(1, "cells").stdout.contains("cell root: every resource is closed"));
     cells.fails(1, "cells move jobs cell-1", 1, "can't move before they are opened");
     exits(1, &mut kunci(Some(&node.http().to_string()), "acquire away/1 --try"));
-    cells.done(1, "open --all");
-    assert!(token(&cells.json(1, "acquire jobs/1 --try --ttl 2h")) > last + (1 << 40));
+    cells.done(1, "open --all --cell root");
+    assert_follows_at_the_clock(last, token(&cells.json(1, "acquire jobs/1 --try --ttl 2h")));
     assert!(cells.json(1, "policy ttlMsMax=3600000").get("unconfirmedCells").is_none());
 }
 
@@ -149,14 +150,14 @@ fn the_source_of_a_sealed_move_to_a_lost_cell_takes_the_names_back_and_its_count
         (pairs(&after["closed"], ["cell", "prefix"]), &after["moves"]),
         (vec!["cell-2 jobs/".to_owned()], &json!([]))
     );
-    cells.done(0, "open jobs/ --prefix");
+    cells.done(0, "open jobs/ --prefix --cell cell-2");
     let next: u64 = redis(source, "INCR jobs/number")[1..].parse().unwrap();
     assert!(next > 1 << 40, "{next}");
 }
 
 #[test]
 fn inherited_names_get_larger_tokens_than_those_of_a_lost_cell_that_had_a_token_floor_of_its_own() {
-    let (cells, floor) = (DevCells::start("2"), 1_u64 << 50);
+    let (cells, floor) = (DevCells::start("2"), 1_u64 << 51);
     cells.done(0, "cells assign jobs cell-1");
     let raised = call(cells.dev.http(1), "POST", "/cluster/token-floor", Some(&json!({ "above": floor })));
     assert_eq!(raised.unwrap().0, 200);
@@ -168,6 +169,58 @@ fn inherited_names_get_larger_tokens_than_those_of_a_lost_cell_that_had_a_token_
 
     cells.done(0, "cells remove cell-1 --lost");
 
-    cells.done(0, "open jobs/ --prefix");
+    cells.done(0, "open jobs/ --prefix --cell root");
     assert!(last > floor && token(&cells.json(0, "acquire jobs/1")) > last);
+}
+
+#[test]
+fn an_open_that_is_repeated_until_all_cells_confirm_it_leaves_the_names_of_a_lost_cell_closed() {
+    let cells = DevCells::start("3");
+    cells.done(0, "cells assign jobs cell-1");
+    cells.done(0, "close jobs/ --prefix --reason deploy");
+    cells.kill(1);
+    cells.done(0, "cells remove cell-1 --lost");
+    let (open, paused) = ("open jobs/ --prefix --retry-timeout 200ms", cells.dev.pid(2).unwrap());
+    signal(paused, "STOP");
+    let codes = [open, open].map(|words| run(&mut cells.at(0, words)).code);
+    signal(paused, "CONT");
+    assert_eq!(codes, [Some(3); 2]);
+
+    let last =
+        until("the cell is back", || Some(run(&mut cells.at(0, open))).filter(|ran| ran.code != Some(3)));
+
+    assert!(last.code == Some(1) && last.stdout.contains("add `--cell root`"), "{last:?}");
+    cells.fails(0, "acquire jobs/1 --try", 1, "lost without a backup");
+    cells.kill(2);
+    cells.done(0, "open jobs/ --prefix --cell root");
+    cells.done(0, "acquire jobs/1 --try");
+}
+
+#[test]
+fn an_open_cluster_that_replaces_a_cell_decides_no_call_of_the_others_before_it_has_their_rules() {
+    let cells = DevCells::start("3");
+    let node = formed(&cells, "new");
+    cells.done(0, "access caller put ops --role admin");
+    cells.done(0, "access token new ops --file ops.token");
+    cells.done(0, "access mode required --access-token-file ops.token");
+    // The rules come from the root, so the new cell goes without them for as long as the root is down.
+    cells.kill(0);
+    cells.kill(2);
+    let join = format!(
+        "cells join cell-2 {} --replace --without-backup --within 1s --access-token-file ops.token",
+        node.http()
+    );
+    until("it has joined", || {
+        run(&mut cells.at(1, &join)).stderr.contains("has joined, but doesn't serve").then_some(())
+    });
+
+    let ran = until("the call has reached the new cell", || {
+        let ran = run(&mut cells.at(1, "open --all --cell cell-2 --retry-timeout 200ms"));
+        (ran.code == Some(0) || ran.stderr.contains("hasn't copied the federation's access rules"))
+            .then_some(ran)
+    });
+
+    assert_eq!(ran.code, Some(69), "{ran:?}");
+    let (_, listed) = call(node.http(), "GET", "/closures", None).unwrap();
+    assert_eq!(listed["closures"][0]["id"], "restored");
 }

@@ -62,9 +62,10 @@ fn a_cell_whose_backup_is_older_than_a_move_keeps_those_names_closed_until_they_
 
     cells.done(0, "close jobs/ --prefix --reason deploy");
     assert!(cells.done(0, "open jobs/ --prefix").stdout.contains(why));
+    cells.fails(0, "open jobs/ --prefix", 1, "only --cell ends that");
     cells.fails(0, "acquire jobs/long --try", 1, why);
 
-    cells.done(0, "open jobs/ --prefix");
+    cells.done(0, "open jobs/ --prefix --cell cell-1");
 
     cells.done(0, "acquire jobs/long --try");
     assert_eq!(redis(node.http(), "INCRBY jobs/number 2000"), ":2000");

@@ -61,8 +61,11 @@ fn a_cell_is_restored_from_its_directory_and_opened_from_another_cell() {
         opened.contains("(upgrade)") && opened.contains("but in cell cell-1, every resource"),
         "{opened}"
     );
+    for words in ["open --all", "open --all --id restored", "open eu/1"] {
+        cells.fails(0, words, 1, "only --cell ends that");
+    }
     cells.fails(0, "acquire eu/2 --try", 1, "restored from a backup");
-    let opened = cells.done(0, "open --all").stdout;
+    let opened = cells.done(0, "open --all --cell cell-1").stdout;
     assert!(
         opened.contains("ended the closure of every resource in cell cell-1")
             && opened.contains("backup: eu/1"),

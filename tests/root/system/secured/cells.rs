@@ -89,14 +89,14 @@ fn lose_without_a_backup(site: &mut Site) {
         || site.run_on("", &replace),
         |(is_done, _)| *is_done,
     );
-    site.follow(&replaced, "kunci open --all");
+    site.follow(&replaced, "kunci open --all --cell eu");
     has(&site.fails("kunci acquire lost/1 --try"), "lost without a backup");
     site.follow(&site.fails("kunci cells move lost root"), "kunci closures");
 
     site.nodes.remove("db4");
     let removed = site.follow(&site.finding("cell_unreachable"), "kunci cells remove eu --lost");
     has(&site.fails("kunci acquire lost/1 --try"), "lost without a backup");
-    site.follow(&removed, "kunci open lost/ --prefix");
+    site.follow(&removed, "kunci open lost/ --prefix --cell root");
     site.done("kunci exec lost/1 -- true");
     site.follow(&messages("cli/src/commands/cells/outdated.rs"), "kunci access mode required");
 }

@@ -13,10 +13,10 @@ use std::collections::BTreeSet;
 /// How names whose history is lost are opened.
 pub(crate) fn open_advice(closure: &ClosureBody) -> &'static str {
     if closure.is_of_restore() {
-        return "stop the programs that use this cell's names, since they may still hold locks; then run `kunci open --all`, and set \
+        return "stop the programs that use this cell's names, since they may still hold locks; then run `kunci open --all --cell NAME`, and set \
                 each counter above its last value before you start them again";
     }
-    "stop the programs that use these names, since they may still hold locks; then run `kunci open NAMESPACE/ --prefix`, and set \
+    "stop the programs that use these names, since they may still hold locks; then run `kunci open NAMESPACE/ --prefix --cell NAME`, and set \
      each counter above its last value before you start them again"
 }
 

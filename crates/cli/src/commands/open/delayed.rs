@@ -27,6 +27,8 @@ pub(super) struct DelayedNames {
     /// Why there may be more. A caller may open resources that it may not read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) not_listed: Option<String>,
+    #[serde(skip)]
+    is_in_federation: bool,
 }
 
 /// Names the opened resources that were held in a restored backup, if there are any.
@@ -44,7 +46,7 @@ fn is_closed_by_restore(lock: &ListedBody) -> bool {
 
 impl DelayedNames {
     pub(super) async fn find(calls: &Calls, scope: &ResourceScope) -> Self {
-        let mut found = Self::default();
+        let mut found = Self { is_in_federation: calls.is_in_federation(), ..Self::default() };
         found.not_listed = found.list(calls, scope).await.err().map(|error| error.to_string());
         found
     }
@@ -92,8 +94,13 @@ impl DelayedNames {
                     "{name} is done for another {left}: `kunci open RESOURCE` lets the job run again"
                 );
             }
-            let advice =
-                if is_closed_by_restore(lock) { AFTER_RESTORE } else { "a lock-delay can't be ended" };
+            let advice = match (is_closed_by_restore(lock), self.is_in_federation) {
+                (false, _) => "a lock-delay can't be ended".to_owned(),
+                (true, false) => AFTER_RESTORE.to_owned(),
+                (true, true) => {
+                    format!("{AFTER_RESTORE}, with `--cell {}`", lock.cell.as_deref().unwrap_or("NAME"))
+                }
+            };
             format!("{name} stays closed for {left} after its last lease: {advice}")
         };
         let mut lines: Vec<_> = self.still_delayed.iter().take(SHOWN_MAX).map(line).collect();
