@@ -65,4 +65,4 @@ pub use state_machine::holders::LeaseEndSender;
 pub use state_machine::observer::{ObservedContent, ObservedEntry, Observer};
 pub use storage::{backup, data_directory, log_store, repair, snapshot_store};
 pub use test_replica::TestReplica;
-pub use token_clock::WrongClock;
+pub use token_clock::{WrongClock, revision_at};

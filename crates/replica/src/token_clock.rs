@@ -29,6 +29,11 @@ pub(crate) fn revision() -> Result<Revision, WrongClock> {
     time().map(|now| Revision::new(now.as_ms() * 1_000).unwrap_or(Revision::FLOOR_MAX))
 }
 
+/// The revision that stands for this time, if the time can be right.
+pub fn revision_at(time: WallTime) -> Option<Revision> {
+    Revision::new(believed(Some(time)).ok()?.as_ms() * 1_000)
+}
+
 fn believed(shown: Option<WallTime>) -> Result<WallTime, WrongClock> {
     let year = shown.map_or(1969, |time| 1970 + time.as_ms() / YEAR_MS);
     shown.filter(|_| YEARS.contains(&year)).ok_or(WrongClock { year })

@@ -45,7 +45,7 @@ fn a_second_secured_cluster_is_joined_renewed_and_restored() {
     let mut moved = site.spawn(moving);
     site.follow(
         &site.finding("move, cell root"),
-        &format!("kunci force-release jobs/1 --token {token} --reason move"),
+        &format!("kunci force-release jobs/1 --token {token} --now --reason move"),
     );
     assert_eq!(moved.finish(), Some(0), "{}", moved.said());
     site.done(&format!("kunci renew jobs/0 --lease={carried}; kunci release jobs/0 --lease={carried}"));

@@ -14,11 +14,6 @@ use kunci_types::Revision;
 /// A revision that is at most this far ahead of one cell's clock may only come from another cell's clock: ten seconds.
 const CLOCKS_DIFFER_MAX: u64 = 10_000_000;
 
-impl FeatureLevel {
-    /// The loss of a cell takes the tokens to the clock, and not ahead of it.
-    pub const CELLS_AT_CLOCK: Self = Self::JOBS;
-}
-
 /// A revision above all that a lost cell can have used, if `highest` is that of the other cells. Without a clock, nothing shows that the
 /// lost cell was below it.
 pub(super) fn above_lost(highest: Revision, clock: Option<Revision>) -> u64 {

@@ -4,14 +4,14 @@ use crate::service::{Service, refusal};
 use kunci_api::wire::Problem;
 use kunci_core::cell::{CellCommand, CellReport, lags_behind, revisions_in_reserve};
 use kunci_core::command::{Command, RaiseRevision};
-use kunci_types::Revision;
+use kunci_types::{Revision, WallTime};
 use std::sync::atomic::Ordering;
 
 impl Service {
     /// A step of a recovery, with the time that the clocks of a majority have reached.
     pub(super) async fn at_clock(&self, command: CellCommand) -> Result<CellCommand, Box<Problem>> {
         let now_ms = self.time_of_day_ms().await.map_err(|refused| refused.problem)?;
-        let clock = Revision::new(now_ms.saturating_mul(1_000)).filter(|clock| *clock <= Revision::FLOOR_MAX);
+        let clock = kunci_replica::revision_at(WallTime::from_ms(now_ms));
         Ok(self.replica.local_view(|table| table.at_clock(command, clock)).value)
     }
 
