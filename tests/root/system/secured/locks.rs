@@ -12,14 +12,14 @@ fn each_kind_of_stuck_lock_is_recognised_and_cured() {
         site.fails(&format!("kunci acquire {name} --try"));
         has(&site.follow(runbook, &format!("kunci status {name}")), shown);
     };
-    let force = |name: &str| {
+    let force = |name: &str, flags: &str| {
         let token = &site.json(&format!("kunci status {name}"))["fencingToken"];
-        site.follow(runbook, &format!("kunci force-release {name} --token {token} --reason stuck"));
+        site.follow(runbook, &format!("kunci force-release {name} --token {token} --reason stuck {flags}"));
     };
     let mut holder = site.spawn("kunci exec hangs --owner worker -- sh -c 'echo holding; cat'");
     holder.until_said("holding");
     stuck("hangs", "worker");
-    holder.signal("TERM");
+    force("hangs", "");
     holder.finish();
 
     site.done("kunci close a/ --prefix --reason work; kunci exec once --at-least 1h -- true; kunci acquire dead --ttl 1h");
@@ -34,12 +34,12 @@ fn each_kind_of_stuck_lock_is_recognised_and_cured() {
     stuck("free", "free is free");
     has(&site.follow(runbook, "kunci ls"), "dead");
     stuck("dead", "ends in");
-    force("dead");
+    force("dead", "--now");
     assert_eq!(waiter.finish(), Some(0));
     site.done("kunci acquire hangs a/1 once dead free --try");
 
     site.done("kunci acquire delayed --lock-delay 1m");
-    force("delayed");
+    force("delayed", "--now");
     has(&site.done("kunci open delayed"), "a lock-delay can't be ended");
     stuck("delayed", "opens in");
 }

@@ -48,8 +48,8 @@ const BEHIND: CellCondition = CellCondition {
 const DRAINING: CellCondition = CellCondition {
     kind: "move",
     when: "A move is draining: it waits for holders, and some requests for its names are refused.",
-    advice: "`kunci cells` shows the holders: let them finish, or use `kunci force-release` or `kunci \
-             cells abort`",
+    advice: "`kunci cells` shows the holders: let them finish, end a dead holder's lease with `kunci \
+             force-release --now`, or use `kunci cells abort`",
 };
 const SEALED: CellCondition = CellCondition {
     kind: "move",
