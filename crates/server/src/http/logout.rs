@@ -11,7 +11,7 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
-use http::header::SET_COOKIE;
+use http::header::{CONTENT_LENGTH, SET_COOKIE};
 use http::request::Parts;
 use http::{HeaderValue, Method};
 use kunci_core::access::CallerProof;
@@ -71,6 +71,8 @@ impl Logouts {
         if let Some(source) = parts.extensions.get_mut::<CallSource>() {
             source.delay = None;
         }
+        // It is repeated without its body, and a link to the leader refuses a length that isn't true.
+        parts.headers.remove(CONTENT_LENGTH);
         while self.session_of(&parts).is_some() {
             kunci_process::sleep(AGAIN_AFTER).await;
             let response = next.clone().run(Request::from_parts(parts.clone(), Body::empty())).await;
