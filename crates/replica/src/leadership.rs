@@ -12,6 +12,7 @@ use crate::raft_types::EntryBytes;
 use crate::state_machine::Machine;
 use crate::token_clock;
 use kunci_core::command::{Command, Entry, Provenance};
+use kunci_core::{FeatureLevel, LockTable};
 use kunci_types::{ClusterTime, RaftTerm, Revision};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -61,10 +62,13 @@ impl Leadership {
     /// The revision at which a voter continues that is alone, and so takes over only at its start. It may have started from an old
     /// copy of its directory, and no other node can tell it so.
     ///
-    /// A cell doesn't skip to the clock, because the other cells must know how far its tokens can have got.
+    /// A cell skips only if the recovery from its loss would continue at the clock too.
     pub(crate) fn floor_of_lone_voter(&self) -> Revision {
-        let follows_clock =
-            self.tokens_follow_clock && self.machine.view(|state| state.table.federation().is_none());
+        let may_skip = |table: &LockTable| {
+            table.federation().is_none()
+                || (table.feature_level() >= FeatureLevel::CELLS_AT_CLOCK && !table.awaits_confirmation())
+        };
+        let follows_clock = self.tokens_follow_clock && self.machine.view(|state| may_skip(&state.table));
         #[cfg(kunci_inject)]
         let follows_clock = follows_clock && !crate::injected::is(crate::injected::Bug::LoneVoterBehindClock);
         match follows_clock.then(token_clock::revision) {

@@ -63,7 +63,7 @@ impl VerdictReason {
         peer addresses; if half or more of the voters are lost for good, stop the others, run `kunci backup save FILE --data DIR` \
         on one of them, and `kunci backup restore` with that file, as docs/lost-quorum.md shows";
     /// What to do while a restored cluster is closed.
-    pub const RESTORED_ADVICE: &str = "`kunci open --all` opens it sooner, but run it only if you know that no holder of the old cluster still works";
+    pub const RESTORED_ADVICE: &str = "`kunci open --all` opens it sooner (for a cell, add `--cell NAME`), but run it only if you know that no holder of the old cluster still works";
 
     /// Every reason, in the order in which a verdict lists them.
     pub const ALL: &[Self] = &[

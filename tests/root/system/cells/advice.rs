@@ -34,7 +34,7 @@ fn a_lost_root_is_replaced_as_advised_although_its_first_replacement_is_lost_too
 
     replace(&cells, 1, &join(second.http()));
 
-    cells.done(1, "open --all");
+    cells.done(1, "open --all --cell root");
     cells.done(2, "exec jobs/1 --try -- true");
     until_seen("it is cured", doctor, |said| said.contains("looked at 3") && !said.contains("cell_"));
 }

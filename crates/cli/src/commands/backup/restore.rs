@@ -256,12 +256,15 @@ fn human_form(body: &RestoredJson, node_id: u64) -> String {
         (false, at) => format!("for {} from its {since}, so at least until {at}", human(body.close_ms)),
     };
     let is_closed = body.close_ms > 0 || body.stays_closed;
-    let sooner = "once no old holder can still work, `kunci open --all` ends the closure";
+    let open = if body.is_cell { "kunci open --all --cell NAME" } else { "kunci open --all" };
     let fields = [
         ("cluster", Some(body.cluster_id.clone())),
         ("tokens", Some(format!("above {}", body.revision))),
         ("closed", is_closed.then_some(closed)),
-        ("sooner", is_closed.then(|| sooner.to_owned())),
+        (
+            "sooner",
+            is_closed.then(|| format!("once no old holder can still work, `{open}` ends the closure")),
+        ),
         ("old data", body.old_data.clone()),
     ];
     let next = match is_best_effort(body.replication) {

@@ -51,8 +51,8 @@ pub(super) async fn run(args: &JoinCellArgs, output: &Output) -> Result<(), Fail
     })?;
     if args.without_backup {
         output.message(&format!(
-            "the locks, counters and znodes of the lost {} are gone, and their holders may still be working, so all its names are \
-             closed: `kunci open --all` opens them, except the namespaces that are listed below",
+            "the locks, counters and znodes of the lost {0} are gone, and their holders may still be working, so all its names are \
+             closed: `kunci open --all --cell {0}` opens them, except the namespaces that are listed below",
             args.name
         ));
     } else if !args.replace {

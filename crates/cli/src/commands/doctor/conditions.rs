@@ -109,7 +109,7 @@ const CONDITIONS: &[Condition] = &[
         severity: Alert(NOT_GRANTING),
         check: Reasons(&[VerdictReason::Closed]),
         when: "No lock is granted, because an operator or a restore has closed every resource.",
-        advice: "`kunci open --all` ends that; after a restore, run it only if you know that no old holder still works",
+        advice: "`kunci open --all` ends that; after a restore, run it only if you know that no old holder still works, and for a cell add `--cell NAME`",
     },
     Condition {
         kind: "over_limit",
