@@ -5,14 +5,11 @@ pub(crate) mod clock;
 pub(crate) mod clock_check;
 pub(crate) mod term;
 
-use crate::config::ReplicaConfig;
 use crate::lead::{Lead, LeadInTerm, NoLead};
 use crate::leadership::term::{LeaderPhase, LeaderTerm};
 use crate::raft_types::EntryBytes;
 use crate::state_machine::Machine;
-use crate::token_clock;
 use kunci_core::command::{Command, Entry, Provenance};
-use kunci_core::{FeatureLevel, LockTable};
 use kunci_types::{ClusterTime, RaftTerm, Revision};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -37,7 +34,6 @@ pub(crate) struct Leadership {
     pub(crate) handing_over: Mutex<()>,
     /// Every token of the cluster is larger than this.
     pub(crate) token_floor: Revision,
-    tokens_follow_clock: bool,
     is_time_held: AtomicBool,
     lead: watch::Sender<Lead>,
     lead_in_term: watch::Sender<Option<LeadInTerm>>,
@@ -45,41 +41,16 @@ pub(crate) struct Leadership {
 }
 
 impl Leadership {
-    pub(crate) fn new(machine: Arc<Machine>, token_floor: Revision, config: &ReplicaConfig) -> Self {
+    pub(crate) fn new(machine: Arc<Machine>, token_floor: Revision) -> Self {
         Self {
             term: LeaderTerm::new(),
             time_is_due: Notify::new(),
             handing_over: Mutex::default(),
             token_floor,
-            tokens_follow_clock: config.tokens_follow_clock,
             is_time_held: AtomicBool::new(false),
             lead: watch::Sender::new(Lead::Nobody { why: NoLead::Electing, since: kunci_process::now() }),
             lead_in_term: watch::Sender::new(None),
             machine,
-        }
-    }
-
-    /// The revision at which a voter continues that is alone, and so takes over only at its start. It may have started from an old
-    /// copy of its directory, and no other node can tell it so.
-    ///
-    /// A cell skips only if the recovery from its loss would continue at the clock too.
-    pub(crate) fn floor_of_lone_voter(&self) -> Revision {
-        let may_skip = |table: &LockTable| {
-            table.federation().is_none()
-                || (table.feature_level() >= FeatureLevel::CELLS_AT_CLOCK && !table.awaits_confirmation())
-        };
-        let follows_clock = self.tokens_follow_clock && self.machine.view(|state| may_skip(&state.table));
-        #[cfg(kunci_inject)]
-        let follows_clock = follows_clock && !crate::injected::is(crate::injected::Bug::LoneVoterBehindClock);
-        match follows_clock.then(token_clock::revision) {
-            Some(Ok(at_clock)) => at_clock.max(self.token_floor),
-            Some(Err(wrong)) => {
-                tracing::warn!(
-                    "{wrong}, so the fencing tokens continue from the data directory alone: set the clock"
-                );
-                self.token_floor
-            }
-            None => self.token_floor,
         }
     }
 

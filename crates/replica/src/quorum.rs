@@ -16,6 +16,7 @@ mod settings;
 mod state_machine;
 mod succession;
 mod timeouts;
+mod token_floor;
 
 use crate::lead::Lead;
 use crate::members::FOUNDER;

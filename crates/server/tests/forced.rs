@@ -1,4 +1,5 @@
 //! A forced lock passes on only when its holder has let go or its lease has run out, and a 200 says that it has.
+#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
 use kunci_core::FeatureLevel;
 use kunci_harness::http_node::cluster::{leader, three_with};

@@ -27,7 +27,7 @@ export function headlines(body: Pick<ClusterBody, "verdict" | "agreement" | "nod
   if (granting) return [service(body)];
   return reasons.map((reason) => {
     if (isLeaderless(reason)) return { level: "bad", text: `${leaderless}: ${reason.message}.`, isOfThisNode: true };
-    const advice = reason.code === "no_cluster" ? " `kunci cluster init` forms one with it." : "";
+    const advice = reason.code === "no_cluster" ? " If other nodes have a cluster, `kunci cluster add` takes it in. Only if all nodes are new, run `kunci cluster form`." : "";
     return { level: "bad", text: `No lock is granted: ${reason.message}.${advice}`, isOfThisNode: reason.code === "removed" };
   });
 }

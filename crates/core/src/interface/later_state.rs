@@ -6,7 +6,7 @@
 use super::backup::without_logins;
 use crate::records::access::{AccessState, changes_of};
 use crate::records::access_change::AccessChange;
-use crate::records::holding::Holding;
+use crate::records::holding::{Holding, Holdings};
 use crate::records::occupants::Occupants;
 use crate::records::znode::Znode;
 use crate::state::table::LockTable;
@@ -42,7 +42,7 @@ impl LockTable {
         let names = delays.iter().flat_map(|delay| delay.terms.locks.resources());
         for name in names {
             let earlier: Vec<_> =
-                self.store.holdings(name).into_iter().flat_map(|all| all.iter()).cloned().collect();
+                self.store.holdings(name).into_iter().flat_map(Holdings::iter).cloned().collect();
             for holding in earlier {
                 self.store.set_holding(&holding.terms.locks, holding.token, None);
             }

@@ -201,10 +201,7 @@ impl Quorum {
                 self.parts.machine.view(|state| (state.table.now(), state.table.revision()));
             let mut commands = vec![Command::TakeOver];
             commands.extend(self.parts.raise_at_takeover());
-            let floor = match self.membership().in_force.voters.len() {
-                1 => self.parts.leadership.floor_of_lone_voter(),
-                _ => self.parts.leadership.token_floor,
-            };
+            let floor = self.floor_at_takeover();
             if revision < floor {
                 commands.push(Command::RaiseRevision(RaiseRevision { floor }));
             }

@@ -200,7 +200,7 @@ async fn build(
     let parts = Arc::new(ReplicaParts {
         me,
         member: config.member.clone(),
-        leadership: Arc::new(Leadership::new(Arc::clone(&machine), identity.token_floor, &config)),
+        leadership: Arc::new(Leadership::new(Arc::clone(&machine), identity.token_floor)),
         log_length: LogLength::new(
             &config,
             me.node_id,
@@ -214,6 +214,7 @@ async fn build(
         dialer,
         member_health: Arc::default(),
         disk,
+        tokens_follow_clock: config.tokens_follow_clock,
         large_request_names: config.large_request_names,
         clocks: ClockCheck::default(),
         slow_requests: SlowRequests::new(config.slow_request),

@@ -86,7 +86,7 @@ fn tokens_grow_across_a_kill_of_a_restored_node_and_across_a_second_restore() {
     let old = single();
     done(&format!("backup save {} --endpoints {}", older.display(), old.http()));
     // The newer backup's tokens are higher, as after a token floor.
-    done(&format!("token-floor {} --endpoints {}", jiff::Timestamp::now().as_microsecond(), old.http()));
+    done(&format!("token-floor {} --endpoints {}", kunci_process::since_1970().as_micros(), old.http()));
     let said =
         refused(1, &format!("backup restore {} --data {} --move-old-data", older.display(), data.display()));
     assert!(said.contains("in use"), "{said}");

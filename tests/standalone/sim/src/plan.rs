@@ -304,12 +304,7 @@ impl Plan {
             2 => 100,
             _ => 200,
         };
-        let snapshot_every_bytes = match random.below(4) {
-            0 => 1 << 10,
-            1 => 8 << 10,
-            2 => 64 << 10,
-            _ => 64 << 20,
-        };
+        let snapshot_every_bytes = [1 << 10, 8 << 10, 64 << 10, 64 << 20][random.below(4) as usize];
         let entries_kept = match random.below(3) {
             0 => 0,
             1 => 16,
@@ -360,7 +355,7 @@ impl Plan {
             },
             upgrades: seed.is_multiple_of(UPGRADES_ONE_OF),
             has_old_data: seed % OLD_DATA_ONE_OF == 1,
-            // The checks need the nodes' hooks to tell a raise of the tokens from a gap in the recorded events.
+            // As for imports, the checks need the nodes' hooks.
             tokens_follow_clock: cfg!(kunci_inject) && seed % OLD_DATA_ONE_OF != 1 && seed % 7 == 5,
             mixed_percent: random.between(30, 70),
             bug: "",

@@ -295,7 +295,8 @@ fn human_form(body: &RestoredJson, node_id: u64) -> String {
 
 /// The time that is `ms` from now, in UTC.
 fn ends_at(ms: u64) -> String {
-    let at = Timestamp::now().checked_add(Duration::from_millis(ms)).unwrap_or(Timestamp::MAX);
+    let at =
+        Timestamp::try_from(kunci_process::wall_now() + Duration::from_millis(ms)).unwrap_or(Timestamp::MAX);
     at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 

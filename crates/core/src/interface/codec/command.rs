@@ -267,12 +267,8 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
             departure: reader.one_of("departure", &[Departure::Lost, Departure::Answered])?,
         }),
         ABANDON => Command::Abandon(Abandon { request: read_key(reader)?, attempt: reader.attempt()? }),
-        tag @ (FORCE_RELEASE | FORCE_AFTER_HOLDER) => Command::ForceRelease(ForceRelease {
-            resource: reader.resource()?,
-            token: reader.token()?,
-            reason: reader.reason()?,
-            handover: if tag == FORCE_RELEASE { Handover::Now } else { Handover::AfterHolder },
-        }),
+        FORCE_RELEASE => read_force_release(reader, Handover::Now)?,
+        FORCE_AFTER_HOLDER => read_force_release(reader, Handover::AfterHolder)?,
         TRANSFER => Command::Transfer(Transfer {
             resource: reader.resource()?,
             lease_id: reader.lease_id()?,
@@ -342,6 +338,11 @@ fn read_in_session(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
         RELEASE => read_release(reader, claim).map(Command::Release),
         found => Err(DecodeError::Meaningless { what: "command in a session", found: found.into() }),
     }
+}
+
+fn read_force_release(reader: &mut ByteReader<'_>, handover: Handover) -> Result<Command, DecodeError> {
+    let (resource, token, reason) = (reader.resource()?, reader.token()?, reader.reason()?);
+    Ok(Command::ForceRelease(ForceRelease { resource, token, reason, handover }))
 }
 
 fn read_release(reader: &mut ByteReader<'_>, session: Option<SessionClaim>) -> Result<Release, DecodeError> {

@@ -62,6 +62,10 @@ pub(crate) mod replication {
     }
 }
 
+pub(crate) mod data_directory {
+    pub(crate) use ::kunci_replica::data_directory::DirectoryLock;
+}
+
 pub(crate) mod directory_error {
     pub(crate) use std::io::Error as DirectoryError;
     use std::path::Path;
@@ -218,6 +222,7 @@ pub(crate) mod config {
 
 /// Stands in for the crate `kunci_replica`, from which the audit log's queue imports the observer's types.
 pub(crate) mod kunci_replica {
+    pub(crate) use super::data_directory;
     pub(crate) use crate::observer::*;
 }
 
