@@ -92,7 +92,7 @@ async fn a_node_of_no_cluster_says_so_and_serves_nothing_else() {
     ] {
         let refused = node.call(method, path, body).await;
         assert!(refused.is(503, "no_leader"), "{method} {path}: {}", refused.text);
-        assert!(refused.text.contains("kunci cluster init") && refused.body["applied"] == "no");
+        assert!(refused.text.contains("kunci cluster status") && refused.body["applied"] == "no");
         assert!(refused.headers.contains_key("retry-after") && refused.headers["kunci-position"] == "0.0");
         assert!(
             !refused.headers.contains_key("kunci-cluster") && !refused.headers.contains_key("kunci-leader")
