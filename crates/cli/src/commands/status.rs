@@ -98,7 +98,7 @@ fn state_card(resource: &str, body: &StatusBody) -> String {
             ("ends in", status.remaining_ms.map(ends_in)),
             ("held for", status.held_ms.map(human)),
             ("hold limit", status.hold_remaining_ms.map(|ms| format!("in {}", human(ms)))),
-            ("ttl", status.ttl_ms.filter(has_end).map(human)),
+            ("ttl", status.ttl_ms.filter(|ms| *ms > 0 && has_end(ms)).map(human)),
             waiting,
             ("metadata", status.metadata.clone()),
             closure,

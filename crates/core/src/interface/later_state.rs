@@ -11,7 +11,7 @@ use crate::records::occupants::Occupants;
 use crate::records::znode::Znode;
 use crate::state::table::LockTable;
 use alloc::vec::Vec;
-use kunci_types::ResourceName;
+use kunci_types::{CloseFor, ResourceName};
 
 impl LockTable {
     /// Corrects a table that [`Self::after_restore`] has just made. Returns whether its access rules have changed.
@@ -27,15 +27,11 @@ impl LockTable {
         later.access.revision >= self.access.revision && self.take_access_of(later)
     }
 
-    /// Keeps the resources of each lease closed that outlasts the restore's closure, such as a lease without an end.
+    /// Keeps all resources closed that a restore of `later` would.
     fn close_held_in(&mut self, later: &Self) {
-        let opens_at =
-            self.restore_closure().map_or(self.now(), |closure| closure.until.unwrap_or(self.now()));
-        let leases = later.store.records().all_holdings().filter(|holding| holding.lease().is_some());
-        let delays: Vec<_> = leases
-            .map(|lease| later.delay_of_holding(lease))
-            .map(|delay| Holding { until: self.own_time(delay.until, later.now()), ..delay })
-            .filter(|delay| delay.until > opens_at)
+        let restored = later.after_restore(later.revision(), CloseFor::from_ms(0));
+        let delays: Vec<_> = (restored.store.records().all_holdings())
+            .map(|delay| Holding { until: self.own_time(delay.until, later.now()), ..delay.clone() })
             .filter(|delay| delay.terms.locks.resources().iter().all(|name| self.can_close(name)))
             .collect();
         // The backup's holders of these resources have ended since, or are among the delays.
@@ -70,7 +66,8 @@ impl LockTable {
             }
             access.restore(change);
         }
-        let has_changed = rules.mode != self.access.mode || changes_of(&rules).ne(changes_of(&self.access));
+        let has_changed = rules.revision != self.access.revision
+            && (rules.mode != self.access.mode || changes_of(&rules).ne(changes_of(&self.access)));
         self.access = access;
         has_changed
     }

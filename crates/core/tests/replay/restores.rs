@@ -63,15 +63,20 @@ fn an_entry_that_was_not_applied_still_removes_its_access_token() {
 }
 
 #[test]
-fn a_lease_of_a_later_state_keeps_its_resource_closed_if_it_outlasts_the_closure() {
+fn a_lease_of_a_later_state_keeps_its_resource_closed_also_through_a_second_restore() {
     let before = "0 acquire tf,other a/q1 ttl=1s";
-    let after = "2s acquire tf b/q2 until-released & acquire short b/q3 ttl=10s";
-    let mut table = restored(&table_after(&[FIRST, before]), 60_000);
+    let after = "2s acquire tf b/q2 until-released & acquire long b/q3 ttl=20m & txn a then put:key:v:20m";
+    let backup = table_after(&[FIRST, before]);
+    let (mut first, mut second) = (restored(&backup, 24 * HOUR_MS), restored(&backup, 0));
 
-    table.correct_by(&table_after(&[FIRST, before, "2s tick", after]));
+    first.correct_by(&table_after(&[FIRST, before, "2s tick", after]));
+    second.correct_by(&first);
 
-    assert!(output(&mut table, "2m acquire short c/q4").contains("granted"));
-    assert!(!output(&mut table, "48h acquire tf c/q5").contains("granted"));
+    assert!(output(&mut second, "0 acquire other c/q4").contains("granted"));
+    assert!(!output(&mut second, "19m acquire long c/q5").contains("granted"));
+    assert!(!output(&mut second, "19m acquire key c/q8").contains("granted"));
+    assert!(output(&mut second, "21m acquire long c/q6").contains("granted"));
+    assert!(!output(&mut second, "48h acquire tf c/q7").contains("granted"));
 }
 
 #[test]

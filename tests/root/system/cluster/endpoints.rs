@@ -136,3 +136,22 @@ fn a_lost_node_of_a_priority_cluster_comes_back_as_doctor_advises() {
     let is_cured = |said: &String| said.contains("looked at 2 nodes") && !said.contains("heard of");
     until_seen("it is back", || doctor(&nodes), is_cured);
 }
+
+#[test]
+fn a_first_endpoint_that_has_formed_a_cluster_of_its_own_is_reported_and_taken_back() {
+    let mut nodes = serving();
+    nodes.empty(2);
+    nodes.done_at(2, "cluster init --open");
+
+    for words in ["cluster status", "doctor"] {
+        let ran =
+            until_seen(words, || ask(&nodes, &[2, 0, 1], words), |ran| ran.stderr.contains("two clusters"));
+        assert_eq!(ran.code, Some(1), "{ran:?}");
+        has(&ran.stderr, "an empty directory and --wait-for-cluster");
+    }
+
+    nodes.empty(2);
+    let repair = "cluster repair --after 0s";
+    until_seen(repair, || ask(&nodes, &[2, 0, 1], repair), |ran| ran.code == Some(0));
+    until_seen("doctor", || ask(&nodes, &[2, 0, 1], "doctor"), |ran| ran.stdout.contains("looked at 3"));
+}

@@ -95,6 +95,7 @@ impl DelayedNames {
                 );
             }
             let advice = match (is_closed_by_restore(lock), self.is_in_federation) {
+                (false, _) if !lock.forced.is_empty() => "its forced holder may still work".to_owned(),
                 (false, _) => "a lock-delay can't be ended".to_owned(),
                 (true, false) => AFTER_RESTORE.to_owned(),
                 (true, true) => {
