@@ -48,10 +48,9 @@ impl LockTable {
         }
     }
 
-    /// Whether this table serves the name, and has no key of that name.
+    /// Whether this table owns the name, and has no key of that name.
     fn can_close(&self, name: &ResourceName) -> bool {
         self.federation().is_none_or(|view| view.placements.of_name(name).cell == view.me)
-            && !self.head.is_frozen(name)
             && !self.head.imports.unfinished.iter().any(|(names, _)| names.contains(name))
             && !matches!(self.store.occupants(name), Some(Occupants::Key(_)))
     }

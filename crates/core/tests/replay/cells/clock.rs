@@ -2,7 +2,7 @@
 
 use super::Clusters;
 use kunci_core::cell::{LOST_REVISIONS, REVISION_LAG_MAX, lags_behind, revisions_in_reserve};
-use kunci_types::Revision;
+use kunci_types::{CloseFor, ResourceName, Revision};
 
 /// A time in 2027, in microseconds.
 const CLOCK: u64 = 1_800_000_000_000_000;
@@ -124,4 +124,17 @@ fn an_idle_cell_stays_ahead_of_busy_ones_and_they_do_not_drive_each_other_up() {
         }
         assert!(revisions[2] <= CLOCK + 2 * 600 * 64 * events[0], "{revisions:?}");
     }
+}
+
+#[test]
+fn a_restored_cell_keeps_the_leases_of_its_later_state_closed() {
+    let mut clusters = two_cells(9, CLOCK);
+    let mut restored =
+        clusters.table("eu").after_restore(Revision::new(CLOCK + MINUTE).unwrap(), CloseFor::from_ms(0));
+    follow(&mut clusters, "eu @0 acquire n/1 a/q1 ttl=10m");
+
+    restored.correct_by(clusters.table("eu"));
+
+    restored.check();
+    assert_eq!(restored.view().status(&ResourceName::from_log("n/1")).lock_delay_ms, Some(600_000));
 }
