@@ -5,6 +5,7 @@
 //! in every run; a time daemon's corrections don't matter. A client whose machine was frozen can't know for how long, so it may
 //! believe too long by that time at most. Meanwhile only the fence protects the data (`s9_fence`).
 
+use super::session_losses::end_of;
 use crate::report::RarePath;
 use crate::simulation::Simulation;
 use crate::workload::Belief;
@@ -28,7 +29,7 @@ pub(crate) fn check(sim: &Simulation, seen: &[Belief]) -> bool {
             .filter(|other| other.is_promised && other.resource == one.resource)
             .collect();
         if !one.mode.fits(others.iter().map(|other| other.mode))
-            || others.iter().any(|other| other.token != one.token)
+            || others.iter().any(|other| is_in_other_epoch(sim, one, other))
         {
             overlaps = true;
             if sim.plan().priority.is_none() {
@@ -37,4 +38,10 @@ pub(crate) fn check(sim: &Simulation, seen: &[Belief]) -> bool {
         }
     }
     overlaps
+}
+
+/// A forced holder keeps its place until it lets go, but ends its epoch, so that a fence can refuse it.
+fn is_in_other_epoch(sim: &Simulation, one: &Belief, other: &Belief) -> bool {
+    let older = if one.token < other.token { one } else { other };
+    one.token != other.token && !end_of(sim, older).is_some_and(|end| end.is_forced)
 }

@@ -34,6 +34,9 @@ impl CommittedEvent {
     }
 }
 
+/// The most revisions that a raise may skip for them to be recorded one by one. A skip to the clock stays a gap.
+const FILLED_MAX: u64 = 100_000;
+
 /// All events.
 pub(super) struct CommittedHistory {
     by_revision: BTreeMap<u64, Option<CommittedEvent>>,
@@ -58,7 +61,8 @@ impl CommittedHistory {
         let time = |(revision, event): (&u64, &Event)| (*revision, event.at.as_ms());
         let mut times_ms: BTreeMap<u64, u64> = sim.committed(|events| events.iter().map(time).collect());
         for (raise, first) in sim.watched().raises.iter().filter(|_| sim.plan().imports) {
-            let Some(at_ms) = times_ms.get(raise).copied() else { continue };
+            let at_ms = times_ms.get(raise).copied().filter(|_| raise.saturating_sub(*first) <= FILLED_MAX);
+            let Some(at_ms) = at_ms else { continue };
             by_revision.extend((*first..*raise).map(|revision| (revision, None)));
             times_ms.extend((*first..*raise).map(|revision| (revision, at_ms)));
         }

@@ -4,6 +4,7 @@
 //! A quorum cluster is checked against its log, during faults too. A priority cluster may lose any lease at a fault, so it is
 //! checked against its leader's table once the faults are over.
 
+use super::sessions::LeaseEnd;
 use crate::simulation::Simulation;
 use crate::workload::{Belief, SESSION_HOLDS};
 use kunci_core::LockTable;
@@ -11,11 +12,16 @@ use kunci_types::ResourceName;
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 
-/// Compares beliefs with the log. Removes those in leases that an operator has ended without waiting for the holder, since others may rightly hold these locks.
+/// How the lease of a belief has ended, if it has.
+pub(super) fn end_of(sim: &Simulation, belief: &Belief) -> Option<LeaseEnd> {
+    sim.clusters().iter().find_map(|cluster| cluster.watched().sessions.end_of(belief.grant_token))
+}
+
+/// Compares beliefs with the log. Removes those in leases that an operator has ended without waiting for the holder, since others may
+/// rightly hold these locks.
 pub(crate) fn check_against_log(sim: &Simulation, seen: &mut Vec<Belief>) {
     seen.retain(|belief| {
-        let end_in = |cluster: &Simulation| cluster.watched().sessions.end_of(belief.grant_token);
-        let Some(end) = sim.clusters().iter().find_map(end_in) else { return true };
+        let Some(end) = end_of(sim, belief) else { return true };
         if belief.is_promised && end.is_forced {
             // A grant may reach its holder after the lease has ended.
             check_known_in_time(sim, belief, end.at.max(belief.since));
