@@ -23,7 +23,7 @@ fn checked(server: &RedisServer) -> (i32, Value) {
     (code, serde_json::from_str(&out).unwrap_or_else(|_| panic!("{out}{err}")))
 }
 
-/// The check finds out that the cluster was formed anew without `--token-floor`, so that the fence refuses its holders
+/// The check finds out that a lost cluster's tokens were ahead of the clock, so that the fence refuses its holders
 /// and admits the old ones.
 #[test]
 fn check_finds_a_token_that_the_cluster_has_not_given_out() {
@@ -35,11 +35,11 @@ fn check_finds_a_token_that_the_cluster_has_not_given_out() {
     assert_eq!(kunci(&["install", "--redis", &server.url()]).0, 0);
     assert_eq!(check(), (0, check().1, String::new()));
 
-    cmd("SET").arg(&["kunci:fence:{cart/7}", "5000"]).exec(&mut server.connect()).unwrap();
+    cmd("SET").arg(&["kunci:fence:{cart/7}", "2000000000000000"]).exec(&mut server.connect()).unwrap();
 
     let (code, said, _) = check();
     assert_eq!(code, 1);
-    assert!(said.contains("kunci cluster init --token-floor 5000"), "{said}");
+    assert!(said.contains("kunci cluster init --token-floor 2000000000000000"), "{said}");
 }
 
 fn codes(report: &Value) -> Vec<&str> {

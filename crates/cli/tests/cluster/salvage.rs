@@ -11,7 +11,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
 
-const FLOOR: u64 = 1 << 50;
+const FLOOR: u64 = 1 << 51;
 
 fn save(data: &Path, file: &Path) -> String {
     format!("backup save {} --data {}", file.display(), data.display())

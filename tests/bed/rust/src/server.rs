@@ -10,7 +10,7 @@ use std::process::Command;
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// A node that serves.
+/// A node that serves. Its tokens begin at 1, so that tests can compare whole messages.
 pub struct Server {
     pub node: Node,
     pub native: String,
@@ -25,7 +25,7 @@ impl Server {
     }
 
     fn serving(data: TempDir, port: u16) -> Self {
-        let node = Node::serving(&data.path().join("data"), port, &[]);
+        let node = Node::serving(&data.path().join("data"), port, &["--small-tokens"]);
         let url = format!("http://{}", node.http());
         let native = node.http().to_string();
         Self { node, native, url, data }

@@ -166,7 +166,7 @@ def test_an_etcd_waiter_hears_of_a_missed_release_only_if_it_still_has_its_place
 
 
 def test_a_token_floor_is_audited_and_bounded(prefix: str) -> None:
-    floor = int(time.time())
+    floor = time.time_ns() // 1_000
     assert "backup" in run(PROGRAM, "token-floor", hex(floor))
     assert "already" in run(PROGRAM, "token-floor", 5)
     assert "too few tokens" in run(PROGRAM, "token-floor", 2**51 + 1, code=2)

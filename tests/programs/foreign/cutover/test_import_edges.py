@@ -111,7 +111,7 @@ def test_a_federation_raises_every_cell_and_takes_no_import(stack: ExitStack, pr
     root, other = (stack.enter_context(Node(LOGS)) for _ in range(2))
     root.command("cells", "join", "eu", other.address)
     root.command("cells", "assign", "far", "eu")
-    root.command("token-floor", "1000001")
+    root.command("token-floor", str(2**51 - 1))
     tokens = [root.command("acquire", name)["fencingToken"] for name in ("near/a", "far/a")]
-    assert [(token > 1_000_001, token % 64) for token in tokens] == [(True, 0), (True, 1)]
+    assert [(token >= 2**51, token % 64) for token in tokens] == [(True, 0), (True, 1)]
     assert "federation" in Import(stack, "redis", prefix)("--dry-run", "--endpoints", root.address, code=1)

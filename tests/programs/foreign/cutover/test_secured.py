@@ -107,10 +107,10 @@ def test_an_import_needs_two_rights_and_leaves_the_locks_to_their_holders(stack:
 
 def test_a_token_floor_needs_its_right_and_survives_a_restart(stack: ExitStack) -> None:
     node = secured_node(stack)
-    floor = [PROGRAM, "token-floor", 5_000, "--endpoints", node.address, "--ca", "ca.pem", "--access-token-file"]
+    floor = [PROGRAM, "token-floor", 2**51, "--endpoints", node.address, "--ca", "ca.pem", "--access-token-file"]
     assert "`cluster`" in run(*floor, "forcer", code=1)
     run(*floor, "operator")
     node.kill()
     node.start()
-    assert node.command("acquire", "a")["fencingToken"] > 5_000
+    assert node.command("acquire", "a")["fencingToken"] > 2**51
     assert "operator" in run(PROGRAM, "audit", "--data", node.data.name, "--kind", "revision_raised", "--json")

@@ -78,7 +78,7 @@ fn has_snapshot(node: &Node) -> bool {
 #[test]
 #[ignore = "long"]
 fn a_rebuilt_cluster_has_a_new_id_and_refuses_old_leases_and_nodes() {
-    const FLOOR: u64 = 1_000_000;
+    const FLOOR: u64 = 2_000_000_000_000_000;
     let mut scene = Scene::quiet();
     let (mine, before) = (scene.acquire(ALL, ask("old/r", "a")), get(1, "/cluster"));
     scene.close();

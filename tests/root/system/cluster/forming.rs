@@ -14,8 +14,9 @@ fn endpoints(nodes: &Cluster, some: &[usize]) -> String {
 #[test]
 fn form_waits_for_every_node_and_can_be_repeated_from_any_point() {
     let nodes = Cluster::of(3).unformed();
-    let form =
-        |some: &[usize]| done(&format!("cluster form --open --token-floor 900 {}", endpoints(&nodes, some)));
+    let form = |some: &[usize]| {
+        done(&format!("cluster form --open --token-floor 2000000000000000 {}", endpoints(&nodes, some)))
+    };
 
     refused(
         69,
@@ -32,7 +33,7 @@ fn form_waits_for_every_node_and_can_be_repeated_from_any_point() {
     assert!(whole.ends_with("and 3 members\n") && again == whole, "{whole}{again}");
     assert_eq!((voters(&nodes.status(1)), &nodes.status(0)["nodeId"]), (vec![1, 2, 3], &3.into()));
     assert_eq!(until_some("a lock is read", || holder(nodes.address(0), "kept")), ("a".to_owned(), token));
-    assert!(token > 900);
+    assert!(token > 2_000_000_000_000_000);
     assert_eq!(nodes.done_at(0, "ready"), "ready\n");
     refused(2, &format!("ready --endpoints {}", nodes.endpoints()));
     refused(69, &format!("live --endpoints {NOBODY}"));

@@ -54,9 +54,9 @@ fn a_removed_node_stays_up_refuses_and_says_what_to_do() {
 fn tokens_of_a_new_cluster_begin_above_the_floor() {
     let nodes = Cluster::of(1).unformed();
 
-    nodes.done_at(0, "cluster init --open --token-floor 1000000");
+    nodes.done_at(0, "cluster init --open --token-floor 2000000000000000");
 
-    assert!(acquire(nodes.address(0), "r", "w")["fencingToken"].as_u64() > Some(1_000_000));
+    assert!(acquire(nodes.address(0), "r", "w")["fencingToken"].as_u64() > Some(2_000_000_000_000_000));
     let twice = nodes.refused_at(0, 1, "cluster init --open");
     assert!(twice.contains("belongs to cluster") && twice.contains("kunci cluster status"), "{twice}");
 }

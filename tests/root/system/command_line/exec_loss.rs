@@ -72,18 +72,22 @@ fn a_command_that_outlasts_its_ttl_keeps_the_lock_by_three_renewals_in_each() {
     assert_eq!(running.finish(), Some(8), "{}", running.said());
 }
 
-/// After the server has ended the lease there is nothing to release and nothing to wait for.
+/// A forced lock stays closed until its holder lets go. After any other end there is nothing to release.
 #[test]
-fn after_the_server_has_ended_the_lease_nothing_is_released() {
+fn after_the_server_has_ended_the_lease_only_a_forced_one_is_released() {
+    assert_eq!(["forced", "expired"].map(releases_after), [1, 0]);
+}
+
+fn releases_after(ending: &'static str) -> usize {
     let fake = Fake::start();
     let file = tempfile::NamedTempFile::new().unwrap();
     let script = format!("echo $$ > {}; exec sleep 1000", file.path().display());
     let running = exec(&fake, "", &script).spawn().unwrap();
     // `kunci exec` acquires again if the lease ends before the command starts, so wait until the command runs.
     pids(file.path(), 1);
-    fake.end_lease("forced");
+    fake.end_lease(ending);
     assert_eq!(finish(running).code, Some(76));
-    assert!(fake.requests("release").is_empty());
+    fake.requests("release").len()
 }
 
 #[test]

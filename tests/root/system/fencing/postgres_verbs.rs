@@ -85,7 +85,7 @@ fn check_exits_with_1_when_a_role_may_change_the_tokens() {
     );
 }
 
-/// The check finds out that the cluster was formed anew without `--token-floor`, so that the fence refuses its holders
+/// The check finds out that a lost cluster's tokens were ahead of the clock, so that the fence refuses its holders
 /// and admits the old ones.
 #[test]
 fn check_finds_a_token_that_the_cluster_has_not_given_out() {
@@ -96,11 +96,11 @@ fn check_finds_a_token_that_the_cluster_has_not_given_out() {
     assert_eq!(ended(&mut kunci(&database, &["install"])).0, Some(0));
     assert_eq!(check().0, Some(0), "{check:?}", check = check());
 
-    database.session().run("SELECT kunci.admit('billing', 5000)");
+    database.session().run("SELECT kunci.admit('billing', 2000000000000000)");
 
     let (code, said, _) = check();
     assert_eq!(code, Some(1));
-    assert!(said.contains("kunci cluster init --token-floor 5000"), "{said}");
+    assert!(said.contains("kunci cluster init --token-floor 2000000000000000"), "{said}");
 }
 
 #[test]

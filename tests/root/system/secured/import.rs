@@ -26,6 +26,6 @@ fn a_refused_or_unfinished_import_gets_on_by_its_advice() {
     site.done(&format!("{import} --switch true"));
     has(&site.done("kunci status old/1"), "is held");
 
-    site.follow(&messages("cli/src/commands/fence/cluster.rs"), "kunci token-floor 5000");
-    assert!(site.json("kunci acquire old/2 --try")["fencingToken"].as_u64() > Some(5_000));
+    site.follow(&messages("cli/src/commands/fence/cluster.rs"), "kunci token-floor 2000000000000000");
+    assert!(site.json("kunci acquire old/2 --try")["fencingToken"].as_u64() > Some(2_000_000_000_000_000));
 }

@@ -50,11 +50,10 @@ fn new_nodes_get_a_cluster_as_they_advise() {
     site.nodes.clear();
     lose_data(&mut site, "db1");
     start_empty(&mut site, "db1");
-    let floor =
-        "kunci cluster init --token-floor 5000 --endpoints db1:7400 --access-token-file node.token >first";
+    let floor = "kunci cluster init --token-floor 2000000000000000 --endpoints db1:7400 --access-token-file node.token >first";
     site.follow(&messages("cli/src/commands/fence/cluster.rs"), floor);
     site.done("sed -n 's/^access token of admin: //p' first >admin.token");
-    assert!(site.json("kunci acquire a")["fencingToken"].as_u64().unwrap() > 5_000);
+    assert!(site.json("kunci acquire a")["fencingToken"].as_u64().unwrap() > 2_000_000_000_000_000);
 }
 
 #[test]
@@ -107,6 +106,7 @@ fn a_backup_is_saved_and_restored_with_expect_data_and_other_ids() {
     site.done("kunci acquire held --ttl 10m; kunci exec done --at-least 10m -- true");
     site.nodes.clear();
     HOSTS.iter().for_each(|host| site.start_as(host, &days_later(2, &server(host))));
+    site.until_says("kunci status held", "is held");
     site.follow(&site.fault("no backup was saved"), "kunci backup save backup; scp backup db2:");
     site.until_cured("no backup");
 
