@@ -142,7 +142,11 @@ fn a_backup_is_saved_and_restored_with_expect_data_and_other_ids() {
     );
     let save = site.advised(&site.run_on("db2", &server("db2")).1, "kunci backup save saved --data db2/data");
     has(&site.done_on("db2", save), "is damaged at byte");
-    site.done_on("db2", "kunci backup restore saved --data db2/data --move-old-data");
+    // The first restore couldn't trust the clock, and has put the tokens ahead of it.
+    let restore = "kunci backup restore saved --data db2/data --move-old-data";
+    let (_, said) = site.run_on("db2", restore);
+    let floor = said.split_once("give --token-floor ").unwrap().1.split(',').next().unwrap();
+    site.done_on("db2", &format!("{restore} --token-floor {floor}"));
     site.start("db2");
     site.until_says("kunci open --all --endpoints db2:7400", "opened");
     assert!(site.json("kunci acquire last --try --endpoints db2:7400")["fencingToken"].as_u64() > last);
