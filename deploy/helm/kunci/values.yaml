@@ -153,7 +153,7 @@ backup:
 restore:
   # A path in `backup.claim`. With it, `helm install` starts no node, and restores that backup to the first node's volume.
   file: ""
-  # How long a cluster that is restored from `restore.file` grants nothing. If it is empty, `kunci backup restore` decides.
+  # How long a cluster that is restored from `restore.file` grants nothing. If it is empty, that is 24 hours under the default policy.
   closeFor: ""
   # The fencing tokens of a new cluster are larger than this, with or without a file.
   tokenFloor: 0

@@ -133,7 +133,7 @@ fn a_restored_cell_keeps_the_leases_of_its_later_state_closed() {
         clusters.table("eu").after_restore(Revision::new(CLOCK + MINUTE).unwrap(), CloseFor::from_ms(0));
     follow(&mut clusters, "eu @0 acquire n/1 a/q1 ttl=10m");
 
-    restored.correct_by(clusters.table("eu"));
+    restored.correct_by(&clusters.table("eu"));
 
     restored.check();
     assert_eq!(restored.view().status(&ResourceName::from_log("n/1")).lock_delay_ms, Some(600_000));
