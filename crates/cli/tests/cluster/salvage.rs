@@ -50,7 +50,7 @@ async fn a_node_that_an_entry_stops_at_each_start_names_the_way_to_a_new_cluster
     assert!(said.contains("can't be applied: I11") && !said.contains("panicked"), "{said}");
     assert!(contents(&data) == before, "the directory has changed");
 
-    let node = restored(&file, "--close-for 0s");
+    let node = restored(&file, "--close-for 0s --token-floor 1");
     let at = |words: &str| format!("{words} --endpoints {}", node.http());
     assert!(done(&at("policy --json")).contains("\"waitersMax\":77") && done(&at("export")).contains("ops"));
     assert!(refused(1, &at("acquire r/1 --try")).contains("restored from a backup"));
@@ -79,7 +79,7 @@ fn after_zeroed_writes_repair_fails_and_a_backup_still_goes_on_above_a_lost_toke
         assert!(said.contains("is gone though the disk had confirmed it"), "{said}");
     }
     assert!(done(&save(&data, &file)).contains("some entries can't be read"));
-    assert!(token(&restored(&file, "--close-for 0s"), "later-4") > last);
+    assert!(token(&restored(&file, "--close-for 0s --token-floor 1"), "later-4") > last);
 }
 
 #[test]
