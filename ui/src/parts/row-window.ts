@@ -60,7 +60,8 @@ export function useRowWindow(box: RefObject<HTMLElement | null>, label: string, 
   const key = `${entry.value} ${label}`;
   const kept = useRef<Table | null>(null);
   const isNew = kept.current?.key !== key;
-  const table = (kept.current = isNew || !kept.current ? newTable(key) : kept.current);
+  const table = isNew || !kept.current ? newTable(key) : kept.current;
+  kept.current = table;
   const { heights, active: drawnActive } = table;
   const hadFocus = box.current?.contains(document.activeElement);
   heights.least = rowHeight.value;

@@ -127,7 +127,8 @@ LOCKS = [
     Row(session("leases", {"secret": SECRET}, size=800).pipelined(DEPTH), needs=SESSION),
     Row(session("end", {"secret": DOOMED_SECRET}, "<doomed>"), note="17,000 leases", needs=native.doomed_session(17)),
     Row(
-        http("POST /sessions/{sessionId}/force-end", {"reason": REASON, "now": True}, of="<doomed>", expect="200|409 .*(_forced|unknown_session)"),
+        http("POST /sessions/{sessionId}/force-end", {"reason": REASON, "now": True}, of="<doomed>",
+             expect="200|409 .*(_forced|unknown_session)"),
         note="17,000 leases",
         needs=native.doomed_session(17),
     ),
