@@ -60,7 +60,7 @@ pub enum ChangeRefused {
     /// The node at the address belongs to another cluster.
     #[error(
         "the node at {address} belongs to cluster {found}; if its data isn't needed, stop it, move its data directory \
-         away and start it again with an empty one"
+         away, and start it again with an empty one and --wait-for-cluster"
     )]
     OtherCluster {
         /// The peer address.
@@ -70,7 +70,7 @@ pub enum ChangeRefused {
     /// The node at the address was removed from this cluster.
     #[error(
         "the node at {address} is node {node_id}, which was removed; ids are used once: stop it, move its data directory \
-         away and start it again with an empty one"
+         away, and start it again with an empty one and --wait-for-cluster"
     )]
     WasRemoved {
         /// The peer address.

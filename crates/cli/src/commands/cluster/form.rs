@@ -180,7 +180,7 @@ async fn check_is_member(member: &Calls, node_id: u64) -> Result<(), Failure> {
         sleep(PAUSE).await;
     }
     let text = format!(
-        "node {node_id} was removed from the cluster, and ids are used once; leave it out, or start it with an empty directory"
+        "node {node_id} was removed from the cluster, and ids are used once; leave it out, or start it with an empty directory and --wait-for-cluster"
     );
     Err(Failure::new(Exit::Refused, text))
 }
