@@ -91,7 +91,7 @@ pub use replication::{BEST_EFFORT, BEST_EFFORT_FIX, is_best_effort};
 pub use request::{
     CancelRequest, Cancelled, FencingRejection, FencingRejectionBody, FencingRejectionRequest,
     ForceReleaseRequest, Forced, LEASES_MAX, LeaseToRenew, Proof, RenewManyRequest, RenewRequest, Renewed,
-    resource,
+    listed_resource, resource,
 };
 pub use run_once::REASON_UNRELEASED;
 pub use session::{

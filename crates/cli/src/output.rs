@@ -154,10 +154,11 @@ pub(crate) fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| DASH.to_owned(), |value| value.to_string())
 }
 
-/// Lays out `rows` under `heads` in aligned columns.
+/// Lays out `rows` under `heads` in aligned columns. A cell that is longer than any valid name doesn't widen its column.
 pub(crate) fn table(heads: &[&str], rows: &[Vec<String>]) -> String {
     let width = |column: usize| {
         let cells = rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count());
+        let cells = cells.filter(|width| *width <= kunci_types::ResourceName::BYTES_MAX);
         cells.chain(heads.get(column).map(|head| head.chars().count())).max().unwrap_or(0)
     };
     let widths: Vec<usize> = (0..heads.len()).map(width).collect();

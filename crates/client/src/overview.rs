@@ -263,7 +263,7 @@ impl Client {
 }
 
 fn name(resource: impl AsRef<str>) -> Result<ResourceName, Error> {
-    ResourceName::parse(resource.as_ref()).map_err(Error::invalid)
+    ResourceName::parse_listed(resource.as_ref()).map_err(Error::invalid)
 }
 
 /// A stream of events. If its server fails, the stream goes on at the next one without a gap.

@@ -11,6 +11,7 @@ mod connection;
 mod decide;
 mod derived;
 mod draft;
+mod escape;
 mod fault;
 mod frame;
 #[cfg(any(fuzzing, test))]
@@ -51,10 +52,11 @@ use glob::Glob;
 use hot::HotNames;
 use kunci_core::key::ValueTag;
 use kunci_process::BoxedStream;
-use kunci_types::NodeId;
+use kunci_types::{NodeId, ResourceName, Revision};
 use polled::PolledKeys;
 use script::ScriptCache;
 use sentinel::Sentinel;
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -69,6 +71,14 @@ pub trait RedisNode: ProtocolNode {
     /// # Errors
     /// When too few of them answer.
     fn wall_time(&self) -> BoxFuture<'_, ProtocolResult<Duration>>;
+
+    /// Whether one of these names has got, changed or lost a key or a lease after the revision beside it, by this node's events up
+    /// to `until`. It is also true if the node can't tell. The caller must have the right to read the names.
+    fn has_changed<'a>(
+        &'a self,
+        after: &'a BTreeMap<ResourceName, Revision>,
+        until: Revision,
+    ) -> BoxFuture<'a, bool>;
 }
 
 /// The operator's settings for the Redis protocol.

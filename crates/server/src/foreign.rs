@@ -1,5 +1,6 @@
 //! Connects the protocols of `kunci_compat` to a node.
 
+mod changes;
 mod events;
 mod keys;
 mod scan;

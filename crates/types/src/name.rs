@@ -5,10 +5,11 @@
 use alloc::borrow::ToOwned;
 use alloc::string::String;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::fmt;
 use smol_str::SmolStr;
-use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::{UnicodeNormalization, is_nfc};
 
 /// Why a text can't be a name, an owner or a request id; byte positions count from 0.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -180,6 +181,34 @@ pub struct ResourceName(SmolStr);
 checked_text!(ResourceName, "resource name", 256);
 
 impl ResourceName {
+    /// In the name of a Redis key that is no valid name itself, this stands before the bytes that are escaped.
+    pub const ESCAPE_MARK: &str = "%bytes:";
+    /// The most bytes of such a name: enough for a key of 1 KiB in which every byte is escaped.
+    pub const ESCAPED_BYTES_MAX: usize = 3_100;
+
+    /// Checks and wraps a name that a list of locks may show. Unlike [`Self::parse`], it also takes the long name of a Redis
+    /// key, which can be read, closed and forced, but not acquired.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::parse`].
+    pub fn parse_listed(text: &str) -> Result<Self, InvalidText> {
+        let max = if text.contains(Self::ESCAPE_MARK) { Self::ESCAPED_BYTES_MAX } else { Self::BYTES_MAX };
+        check("resource name", text, max).map(|()| Self(text.into()))
+    }
+
+    /// The longest beginning of a text with which a name could begin, if names had any length.
+    pub fn valid_start(text: &str) -> &str {
+        let text = text.split(char::is_control).next().filter(|_| !text.starts_with(char::is_whitespace));
+        let text = text.unwrap_or_default();
+        if is_nfc(text) {
+            return text;
+        }
+        // Each beginning of a text in NFC is in NFC too.
+        let ends: Vec<usize> = text.char_indices().map(|(end, _)| end).collect();
+        &text[..ends[ends.partition_point(|end| is_nfc(&text[..*end])) - 1]]
+    }
+
     /// The part before the first `/`, or the whole name.
     pub fn namespace(&self) -> Namespace {
         Namespace(self.namespace_str().into())

@@ -128,7 +128,7 @@ pub fn prefix_or_resource(scope: &ResourceScope) -> (Option<String>, Option<Stri
 pub fn access_scope(prefix: Option<&str>, resource: Option<&str>) -> Result<ResourceScope, Invalid> {
     match (prefix, resource) {
         (Some(prefix), None) => ResourceScope::prefix(prefix).map_err(at("prefix")),
-        (None, Some(name)) => crate::wire::request::resource(name).map(ResourceScope::Resource),
+        (None, Some(name)) => crate::wire::request::listed_resource(name).map(ResourceScope::Resource),
         _ => Err(value("prefix", "expected either prefix or resource; prefix \"\" is everything")),
     }
 }

@@ -21,6 +21,14 @@ pub fn resource(text: &str) -> Result<ResourceName, Invalid> {
     ResourceName::parse(text).map_err(at("resource"))
 }
 
+/// Reads the name of a resource that is only read, closed or forced. It may also be the long name of a Redis key.
+///
+/// # Errors
+/// As [`resource`].
+pub fn listed_resource(text: &str) -> Result<ResourceName, Invalid> {
+    ResourceName::parse_listed(text).map_err(at("resource"))
+}
+
 pub(crate) fn at(field: &str) -> impl FnOnce(InvalidText) -> Invalid {
     move |cause| Invalid::Text { field: field.to_owned(), cause }
 }

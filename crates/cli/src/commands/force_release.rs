@@ -46,7 +46,7 @@ pub(crate) struct ForceReleaseArgs {
 
 /// Ends the lease with this token, and waits until its lock has passed on.
 pub(crate) async fn run(args: &ForceReleaseArgs, output: &Output) -> Result<Exit, Failure> {
-    let resource = names::resource(&args.resource)?;
+    let resource = names::listed(&args.resource)?;
     let token = FencingToken::presented(args.token)
         .map_err(|cause| names::invalid(Invalid::Token { field: "fencingToken".to_owned(), cause }))?;
     let forced = Forced { token, reason: names::read("reason", Reason::parse(&args.reason))? };

@@ -27,7 +27,7 @@ pub(crate) struct HistoryArgs {
 
 /// Shows what happened to the resource, oldest first.
 pub(crate) async fn run(args: &HistoryArgs, output: &Output) -> Result<Exit, Failure> {
-    let body = args.ask.reads()?.history(&names::resource(&args.resource)?).await?;
+    let body = args.ask.reads()?.history(&names::listed(&args.resource)?).await?;
     output.answer(&body, human_form)?;
     Ok(Exit::Done)
 }

@@ -22,7 +22,7 @@ pub(crate) struct QueueArgs {
 
 /// Shows who waits, in order.
 pub(crate) async fn run(args: &QueueArgs, output: &Output) -> Result<Exit, Failure> {
-    let body = args.ask.reads()?.queue(&names::resource(&args.resource)?).await?;
+    let body = args.ask.reads()?.queue(&names::listed(&args.resource)?).await?;
     output.answer(&body, human_form)?;
     Ok(Exit::Done)
 }

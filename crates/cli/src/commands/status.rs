@@ -24,7 +24,7 @@ pub(crate) struct StatusArgs {
 
 /// Shows who holds the resource, or that it is free.
 pub(crate) async fn run(args: &StatusArgs, output: &Output) -> Result<Exit, Failure> {
-    let resource = names::resource(&args.resource)?;
+    let resource = names::listed(&args.resource)?;
     let calls = args.ask.reads()?;
     let body = calls.whole_status(&resource).await?;
     output.answer(&body, |body| human_form(&args.resource, body))?;

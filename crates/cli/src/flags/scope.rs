@@ -26,7 +26,7 @@ impl ClosureScopeArgs {
     pub(crate) fn read(&self) -> Result<ResourceScope, Failure> {
         match &self.name {
             Some(name) if self.prefix => names::read("prefix", ResourceScope::prefix(name)),
-            Some(name) => names::resource(name).map(ResourceScope::Resource),
+            Some(name) => names::listed(name).map(ResourceScope::Resource),
             None => Ok(ResourceScope::everything()),
         }
     }

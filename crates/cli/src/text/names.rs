@@ -15,6 +15,11 @@ pub(crate) fn resource(text: &str) -> Result<ResourceName, Failure> {
     kunci_api::wire::resource(text).map_err(invalid)
 }
 
+/// Reads the name of a resource that is only read, closed or forced, as `kunci ls` shows it.
+pub(crate) fn listed(text: &str) -> Result<ResourceName, Failure> {
+    kunci_api::wire::listed_resource(text).map_err(invalid)
+}
+
 /// The failure for an invalid name.
 pub(crate) fn invalid(invalid: Invalid) -> Failure {
     Failure::refusal(&Problem::from(invalid))

@@ -36,7 +36,8 @@ impl Calls {
     /// The [common errors](crate::Error#common-errors).
     pub async fn until_passed_on(&self, holders: &[ForcedLeaseBody], reason: &Reason) -> Result<(), Error> {
         for holder in holders {
-            let resource = ResourceName::parse(&holder.resource).map_err(|_| Error::unexpected_response())?;
+            let resource =
+                ResourceName::parse_listed(&holder.resource).map_err(|_| Error::unexpected_response())?;
             let token =
                 FencingToken::presented(holder.fencing_token).map_err(|_| Error::unexpected_response())?;
             let request =

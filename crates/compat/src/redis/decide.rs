@@ -15,16 +15,16 @@ mod sharing;
 
 use crate::redis::RedisServer;
 use crate::redis::answer::RedisAnswer;
-use crate::redis::draft::{Footprint, RunContext};
+use crate::redis::draft::{Footprint, RunContext, too_many_bytes};
 use crate::redis::fault::CommandFault;
 use crate::redis::job::KeyJob;
-use crate::redis::limits::QUICK_BUDGET;
+use crate::redis::limits::{QUICK_BUDGET, READ_BYTES_MAX};
 use crate::redis::names::RedisDatabase;
 use crate::{Keys, ProtocolResult};
 use kunci_api::wire::{Code, Problem};
 use kunci_core::key::{
     Compare, Compared, KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, Relation,
-    SMALL_TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome,
+    SMALL_TRANSACTION_SIZE_MAX, TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome,
 };
 use kunci_types::{Owner, ResourceName, Revision};
 use rounds::Rounds;
@@ -122,6 +122,13 @@ impl KeyUser {
         &self,
         names: &[ResourceName],
     ) -> ProtocolResult<(TransactionOutcome, Revision)> {
+        // A run that takes all names for free hasn't counted their values.
+        let guesses = names.iter().filter_map(|name| self.keys.guess(name));
+        if names.len() > TRANSACTION_SIZE_MAX
+            && guesses.map(|key| key.value.as_bytes().len()).sum::<usize>() > READ_BYTES_MAX
+        {
+            return Err(Problem::new(Code::TooLarge, too_many_bytes()).into());
+        }
         let mut read = self.carry_out(ranges(names.iter())).await;
         // A read has no effect, whatever its outcome.
         if let Err(problem) = &mut read

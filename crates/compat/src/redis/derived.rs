@@ -21,7 +21,7 @@ pub(crate) const FENCE_COUNTER: &str = "redisson_lock_token:";
 /// The prefixes under which Redisson keeps state of a lock.
 pub(crate) const OF_STATE: [&str; 4] = [LATCH, QUEUE, DEADLINES, FENCE_COUNTER];
 /// Redisson has a key with this in its name for each hold of a read lock.
-pub(crate) const READ_HOLD: &str = ":rwlock_timeout:";
+const READ_HOLD: &str = ":rwlock_timeout:";
 /// Parts of the names that Redisson's acquires use.
 const OF_ACQUIRE: [&str; 5] = [QUEUE, DEADLINES, FENCE_COUNTER, READ_HOLD, "}:timeout"];
 

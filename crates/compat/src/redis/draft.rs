@@ -10,14 +10,17 @@ use crate::redis::clock::ClockUse;
 use crate::redis::derived::is_derived;
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::limits::{
-    ANSWER_BYTES_MAX, NAMES_MAX, QUICK_BUDGET, QUICK_BYTES_MAX, READ_BYTES_MAX, RENEWED_NAMES_MAX,
-    ScriptBudget,
+    ANSWER_BYTES_MAX, KEY_BYTES_MAX, NAME_BYTES_MAX, NAMES_MAX, QUICK_BUDGET, QUICK_BYTES_MAX,
+    READ_BYTES_MAX, ScriptBudget,
 };
 use crate::redis::names::RedisDatabase;
 use crate::redis::number::integer;
 use crate::redis::value::PairSearch;
 use bytes::Bytes;
-use kunci_core::key::{KeyLife, KeyOperation, KeySelection, KeyView, Put, ValueTag, ViewOf};
+use kunci_core::key::{
+    KeyLife, KeyOperation, KeySelection, KeyView, LARGE_TRANSACTION_PUTS_MAX, Put, TRANSACTION_SIZE_MAX,
+    ValueTag, ViewOf,
+};
 use kunci_types::{FencingToken, KeyValue, ResourceName, Ttl, ValueForm};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -128,14 +131,27 @@ impl Footprint {
         self.written.values().flatten().map(|(value, _)| value.as_bytes().len()).sum()
     }
 
+    /// The deletes come first, because the lock table compares each delete with all puts before it.
     pub(crate) fn operations(&self) -> impl Iterator<Item = KeyOperation> {
-        let delete = |name: &ResourceName| KeyOperation::Delete(KeySelection::One(name.clone()));
-        self.replaced.iter().map(delete).chain(self.written.iter().map(move |(name, after)| {
-            match after.clone() {
-                Some((value, life)) => KeyOperation::Put(Put { name: name.clone(), value, life }),
-                None => delete(name),
-            }
+        let deleted = self.written.iter().filter(|(_, after)| after.is_none()).map(|(name, _)| name);
+        let deletes = self
+            .replaced
+            .iter()
+            .chain(deleted)
+            .map(|name| KeyOperation::Delete(KeySelection::One(name.clone())));
+        deletes.chain(self.written.iter().filter_map(|(name, after)| {
+            after.clone().map(|(value, life)| KeyOperation::Put(Put { name: name.clone(), value, life }))
         }))
+    }
+
+    /// Whether its transaction would have more than the usual number of compares and operations.
+    pub(crate) fn is_large(&self) -> bool {
+        self.looked.len() + self.write_count() > TRANSACTION_SIZE_MAX
+    }
+
+    /// Whether no transaction can commit it.
+    pub(crate) fn has_too_many_puts(&self) -> bool {
+        self.is_large() && self.written.values().flatten().count() > LARGE_TRANSACTION_PUTS_MAX
     }
 
     /// How many [`Self::operations`] it has.
@@ -161,6 +177,8 @@ pub(crate) struct KeyDraft<'a> {
     pub(crate) answer_bytes: usize,
     /// The size of the values that it has looked at.
     read_bytes: usize,
+    /// The size of the names that it has looked at, and of those that it has written.
+    name_bytes: usize,
     /// See [`Self::count_work`].
     work_bytes: usize,
     /// How often the current command may search a collection that it reads.
@@ -190,6 +208,7 @@ impl<'a> KeyDraft<'a> {
             hidden,
             answer_bytes: 0,
             read_bytes: 0,
+            name_bytes: 0,
             work_bytes: 0,
             passes: 1,
             rescored: None,
@@ -217,8 +236,7 @@ impl<'a> KeyDraft<'a> {
         let long_names = self.long_names.take();
         if self.footprint.released.is_empty() && long_names.iter().any(is_put) {
             return Err(CommandFault::refused(format_args!(
-                "the name of a key is too long: expected at most {} bytes",
-                ResourceName::BYTES_MAX
+                "a key is too long: expected at most {KEY_BYTES_MAX} bytes"
             )));
         }
         Ok(())
@@ -255,10 +273,10 @@ impl<'a> KeyDraft<'a> {
         Footprint { clock_use: self.clock_use.get(), ..self.footprint }
     }
 
-    /// A script that only extends keys may have more of them, because it can be committed in parts.
-    fn names_max(&self) -> usize {
-        let only_extends = !self.footprint.does_more_than_extend && !self.footprint.written.is_empty();
-        if self.is_in_script && only_extends { RENEWED_NAMES_MAX } else { NAMES_MAX }
+    /// Counts a name that joins `count` others in the compares or in the operations of the transaction.
+    fn count_name(&mut self, name: &ResourceName, count: usize) -> CommandResult<()> {
+        self.name_bytes += name.as_str().len();
+        if count >= NAMES_MAX || self.name_bytes > NAME_BYTES_MAX { Err(too_many_names()) } else { Ok(()) }
     }
 
     pub(crate) fn may_read(&self, name: &ResourceName) -> bool {
@@ -291,8 +309,8 @@ impl<'a> KeyDraft<'a> {
     /// The state of a name before the run.
     pub(crate) fn before(&mut self, name: &ResourceName) -> CommandResult<NameState> {
         let is_new = !self.footprint.looked.contains_key(name);
-        if is_new && self.footprint.looked.len() >= self.names_max() {
-            return Err(too_many_names());
+        if is_new {
+            self.count_name(name, self.footprint.looked.len())?;
         }
         let state = self.source.state(name);
         if is_new {
@@ -302,9 +320,7 @@ impl<'a> KeyDraft<'a> {
             }
         }
         if self.read_bytes > READ_BYTES_MAX {
-            return Err(CommandFault::refused(format_args!(
-                "the keys have more than {READ_BYTES_MAX} bytes together: name fewer"
-            )));
+            return Err(CommandFault::refused(too_many_bytes()));
         }
         Ok(if self.hidden.contains(name) { NameState::Free } else { state })
     }
@@ -346,9 +362,10 @@ impl<'a> KeyDraft<'a> {
         self.check_write(name)?;
         // The transaction has one put for all that the run did to the name, so `Kept` must mean the TTL as the run has left it so
         // far.
+        let is_kept_but_new = life == KeyLife::Kept && self.value(name)?.is_none();
         let mut life = match (life, self.footprint.written.get(name)) {
             (KeyLife::Kept, Some(Some((_, earlier)))) => *earlier,
-            (KeyLife::Kept, Some(None)) => KeyLife::Longest,
+            _ if is_kept_but_new => KeyLife::Endless,
             (life, _) => life,
         };
         let is_without_ttl = match life {
@@ -361,23 +378,26 @@ impl<'a> KeyDraft<'a> {
         let mut tag =
             ValueTag::of(&value).without(ValueTag::WITHOUT_TTL.with(ValueTag::STATE).with(ValueTag::EXEMPT));
         if is_without_ttl {
-            // A string is taken for a lock, which must not outlive a dead holder for ever. But scripts set the numbers of semaphores
-            // and latches.
+            // A string is taken for a lock, but scripts set the numbers of semaphores and latches.
             let is_state =
                 value.form() != ValueForm::Plain || (self.is_in_script && integer(value.as_bytes()).is_ok());
             tag =
                 tag.with(ValueTag::WITHOUT_TTL).with(if is_state { ValueTag::STATE } else { ValueTag::NONE });
-            // These must never get the policy's longest TTL instead: a counter would start again, and a queue would be lost.
+            // These lose a TTL that a node of 0.4.0 gave them: a counter would start again, and a queue would be lost.
             let must_last = tag.has(ValueTag::COUNTER.with(ValueTag::SET).with(ValueTag::SORTED_SET));
             life = if must_last { KeyLife::Endless } else { life };
+        } else if ValueTag::of(&value).has(ValueTag::WITHOUT_TTL) {
+            tag = tag.without(ValueTag::MAY_BE_LOCK);
         }
         let value = tag.on(value);
         if self.read_holder_change(name, &value)? {
-            self.footprint.replaced.insert(name.clone());
+            if self.footprint.replaced.insert(name.clone()) {
+                self.count_name(name, self.footprint.write_count())?;
+            }
             if life == KeyLife::Kept {
                 life = self
                     .remaining_ms(name)?
-                    .map_or(KeyLife::Longest, |ms| KeyLife::For(Ttl::from_ms(ms.max(1))));
+                    .map_or(KeyLife::Endless, |ms| KeyLife::For(Ttl::from_ms(ms.max(1))));
             }
         }
         self.footprint.written.insert(name.clone(), Some((value, life)));
@@ -438,9 +458,9 @@ impl<'a> KeyDraft<'a> {
         if self.answer_bytes > ANSWER_BYTES_MAX { Err(answer_too_large()) } else { Ok(part) }
     }
 
-    fn check_write(&self, name: &ResourceName) -> CommandResult<()> {
-        if self.footprint.written.len() >= self.names_max() && !self.footprint.written.contains_key(name) {
-            return Err(too_many_names());
+    fn check_write(&mut self, name: &ResourceName) -> CommandResult<()> {
+        if !self.footprint.written.contains_key(name) {
+            self.count_name(name, self.footprint.write_count())?;
         }
         match self.source.fact(name) {
             Some(
@@ -458,8 +478,13 @@ impl<'a> KeyDraft<'a> {
 
 pub(crate) fn too_many_names() -> CommandFault {
     CommandFault::refused(format_args!(
-        "too many keys in one command: those that it reads and those that it writes may be {NAMES_MAX} together"
+        "too many keys in one command: it may read or delete {NAMES_MAX} and set {LARGE_TRANSACTION_PUTS_MAX}, whose names may have \
+         {NAME_BYTES_MAX} bytes together"
     ))
+}
+
+pub(crate) fn too_many_bytes() -> String {
+    format!("the keys have more than {READ_BYTES_MAX} bytes together: name fewer")
 }
 
 pub(crate) fn answer_too_large() -> CommandFault {

@@ -8,7 +8,7 @@ use crate::redis::command::KeyCommand;
 use crate::redis::draft::{NameSource, NameState, RunContext};
 use crate::redis::frame::{BadFrame, RespReader};
 use crate::redis::job::KeyJob;
-use crate::redis::limits::{ANSWER_BYTES_MAX, QUICK_BUDGET, RENEWED_NAMES_MAX, STRANGERS_COMMAND};
+use crate::redis::limits::{ANSWER_BYTES_MAX, NAMES_MAX, QUICK_BUDGET, STRANGERS_COMMAND};
 use crate::redis::names::RedisDatabase;
 use crate::redis::script::{LuaScript, ScriptAccess, ScriptInput};
 use bytes::{Bytes, BytesMut};
@@ -87,7 +87,7 @@ fn run(job: &KeyJob) {
     };
     for state in keys.into_iter().chain(native.clone()).chain([NameState::Free]) {
         let (answer, footprint) = job.run(&mut Everywhere(state.clone()), context, &[]);
-        assert!(footprint.looked.len() <= RENEWED_NAMES_MAX && footprint.written.len() <= RENEWED_NAMES_MAX);
+        assert!(footprint.looked.len() <= NAMES_MAX && footprint.written.len() <= NAMES_MAX);
         assert!(footprint.written.is_empty() || !native.contains(&state), "a lease is written to");
         let mut values = footprint.written.values().flatten();
         assert!(values.all(|(value, _)| value.as_bytes().len() <= COLLECTION_BYTES_MAX));

@@ -26,10 +26,9 @@ impl Glob {
         &self.0
     }
 
-    /// Text with which every match begins.
-    pub(crate) fn prefix(&self) -> &str {
-        let literal = self.0.split(|byte| b"*?[\\".contains(byte)).next().unwrap_or_default();
-        literal.utf8_chunks().next().map_or("", |chunk| chunk.valid())
+    /// The bytes with which every match begins.
+    pub(crate) fn prefix(&self) -> &[u8] {
+        self.0.split(|byte| b"*?[\\".contains(byte)).next().unwrap_or_default()
     }
 
     /// Whether `text` matches. Only the last `*` is ever tried again, so no pattern takes exponential time.
@@ -97,7 +96,7 @@ mod tests {
     #[test]
     fn the_prefix_ends_before_the_first_sign() {
         for (pattern, prefix) in [("a/b*", "a/b"), ("a[bc]d", "a"), ("\\*", ""), ("é", "é")] {
-            assert_eq!(Glob(pattern.into()).prefix(), prefix);
+            assert_eq!(Glob(pattern.into()).prefix(), prefix.as_bytes());
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::redis::draft::{Footprint, KeyDraft, NameSource, RunContext};
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::script::{LuaScript, ScriptInput};
 use bytes::Bytes;
-use kunci_types::ResourceName;
+use kunci_types::{ResourceName, Revision};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -23,6 +23,8 @@ pub(crate) enum KeyJob {
     Exec {
         /// Each name of `WATCH`, with the revision of its last change at that time.
         watched: BTreeMap<ResourceName, u64>,
+        /// Those that had no key, each with a revision up to which it has got none.
+        absent: BTreeMap<ResourceName, Revision>,
         jobs: Vec<Self>,
     },
     /// An error that is already known, and has to be sent in order.
@@ -51,6 +53,11 @@ impl KeyJob {
         if let Self::Script(_, input) = self { input.keys().first() } else { None }
     }
 
+    /// The watched names that had no key, if there are any.
+    pub(crate) fn absent_watched(&self) -> Option<&BTreeMap<ResourceName, Revision>> {
+        if let Self::Exec { absent, .. } = self { Some(absent).filter(|all| !all.is_empty()) } else { None }
+    }
+
     /// Whether the client has sent `value` as one of the job's words.
     pub(crate) fn mentions(&self, value: &[u8]) -> bool {
         match self {
@@ -66,7 +73,7 @@ impl KeyJob {
             Self::Command(command, arguments) => command.run(draft, arguments),
             Self::Script(script, input) => script.run(draft, input),
             Self::Failed(fault) => Err(fault.clone()),
-            Self::Exec { watched, jobs } => {
+            Self::Exec { watched, jobs, .. } => {
                 for (name, changed) in watched {
                     if draft.revision(name)? != *changed {
                         return Ok(RedisAnswer::NilList);

@@ -1,6 +1,6 @@
 //! The limits of the Redis protocol, each with its reason. The limits on keys and those of the policy belong to the cluster.
 
-use kunci_core::key::{TRANSACTION_SIZE_MAX, VALUE_BYTES_MAX};
+use kunci_core::key::{LARGE_TRANSACTION_SIZE_MAX, TRANSACTION_SIZE_MAX, VALUE_BYTES_MAX};
 use std::time::Duration;
 
 #[derive(Clone, Copy, Debug)]
@@ -29,12 +29,16 @@ pub(crate) const WRITE_WITHIN: Duration = Duration::from_secs(10);
 /// Answers are written once this many bytes are buffered, even though more commands have arrived.
 pub(crate) const UNSENT_BYTES_MAX: usize = 64 << 10;
 
-/// The most names that one command, script or `MULTI` block may use, because one transaction reads them all.
-pub(crate) const NAMES_MAX: usize = TRANSACTION_SIZE_MAX;
-/// The same for a script that only extends keys. Redisson renews 100 read locks at once, with a key for each reader.
-pub(crate) const RENEWED_NAMES_MAX: usize = 8_192;
+/// The longest key. Each of its bytes may take three in its name.
+pub(crate) const KEY_BYTES_MAX: usize = 1_024;
+/// The most names that one command, script or `MULTI` block may read, and also write, because one transaction compares them all.
+pub(crate) const NAMES_MAX: usize = LARGE_TRANSACTION_SIZE_MAX / 2;
+/// The size of those names, which go into one log entry. A name that is read and written counts twice.
+pub(crate) const NAME_BYTES_MAX: usize = 4 << 20;
 /// The size of the values under those names, which the leader may have to send.
-pub(crate) const READ_BYTES_MAX: usize = NAMES_MAX * VALUE_BYTES_MAX;
+pub(crate) const READ_BYTES_MAX: usize = TRANSACTION_SIZE_MAX * VALUE_BYTES_MAX;
+/// The keys that one connection may `WATCH`.
+pub(crate) const WATCHED_MAX: usize = TRANSACTION_SIZE_MAX;
 /// The commands of a pipeline that one transaction decides. They run without a pause, and each may be a script.
 pub(crate) const BATCH_MAX: usize = 40;
 /// How often a command runs before its client gets an error that says to retry. It runs again when a client of another node
@@ -47,8 +51,6 @@ pub(crate) const WAITED_MAX: Duration = Duration::from_secs(1);
 pub(crate) const HOT_GROUP_CONNECTIONS_MAX: usize = 256;
 /// No further command joins such a transaction once its commands have run for this long.
 pub(crate) const HOT_GROUP_TIME_MAX: Duration = Duration::from_millis(100);
-/// The holds of one read lock of Redisson. Its release reads a key for each of them, and uses a few further names.
-pub(crate) const READ_HOLDS_MAX: i64 = 2_040;
 /// The size of the answer to one command, script or `MULTI` block.
 pub(crate) const ANSWER_BYTES_MAX: usize = 1 << 20;
 /// The sets or sorted sets that one command combines.
@@ -92,14 +94,20 @@ pub(crate) struct ScriptBudget {
     pub(crate) steps: u32,
     /// Processor time.
     pub(crate) time: Duration,
+    /// Further processor time for each key that they look at.
+    pub(crate) time_per_key: Duration,
 }
 
 /// The budget of a first run, which no lock script exceeds. The thread serves nobody else meanwhile.
-pub(crate) const QUICK_BUDGET: ScriptBudget = ScriptBudget { steps: 20_000, time: Duration::from_millis(2) };
+pub(crate) const QUICK_BUDGET: ScriptBudget =
+    ScriptBudget { steps: 20_000, time: Duration::from_millis(2), time_per_key: Duration::ZERO };
 /// The bytes of values that the commands of a first run may go through. A command can't be interrupted, so it counts them before.
 pub(crate) const QUICK_BYTES_MAX: usize = 96 << 10;
 /// The budget of a second run, which has a thread to itself.
-pub(crate) const FULL_BUDGET: ScriptBudget =
-    ScriptBudget { steps: 1_000_000, time: Duration::from_millis(100) };
+pub(crate) const FULL_BUDGET: ScriptBudget = ScriptBudget {
+    steps: 1_000_000,
+    time: Duration::from_millis(100),
+    time_per_key: Duration::from_micros(50),
+};
 
-const _: () = assert!(SCRIPT_BYTES_MAX < COMMAND.bytes_max && 2 * NAMES_MAX < COMMAND.words_max);
+const _: () = assert!(SCRIPT_BYTES_MAX < COMMAND.bytes_max && 2 * TRANSACTION_SIZE_MAX < COMMAND.words_max);

@@ -115,8 +115,7 @@ impl RedlockServer<'_> {
     }
 
     fn is_named(&self, name: &ResourceName, context: RunContext<'_>) -> bool {
-        let is_match =
-            |pattern: &Glob| context.database.key(name).is_some_and(|key| pattern.matches(key.as_bytes()));
+        let is_match = |pattern: &Glob| context.database.key(name).is_some_and(|key| pattern.matches(&key));
         self.patterns.iter().any(is_match)
     }
 }

@@ -1,28 +1,32 @@
 //! Lets a release succeed although it also writes names that the acquire didn't: messages, lists that wake waiters, and
 //! Redisson's latch.
 
-use crate::redis::derived::READ_HOLD;
 use crate::redis::draft::Footprint;
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::helper::{HelperName, is_latch};
-use crate::redis::limits::READ_HOLDS_MAX;
-use crate::redis::names::channel_of;
-use crate::redis::number::integer;
-use crate::redis::value::{RedisType, StoredParts};
-use kunci_core::key::ValueTag;
+use crate::redis::limits::NAME_BYTES_MAX;
+use crate::redis::names::is_channel;
+use crate::redis::value::{RedisType, member_count};
+use kunci_core::key::{COLLECTION_BYTES_MAX, ValueTag};
 use kunci_types::{KeyValue, ResourceName};
 
-/// Refuses a hold of Redisson's read lock after which a release would use too many names.
-pub(crate) fn check_readers(footprint: &Footprint) -> CommandResult<()> {
+/// Refuses to give a lock one more holder if a release could then no longer look at the key of each holder, and delete it.
+///
+/// A job that creates a key and puts a collection is taken for an acquire, and the collection for the holders. No collection has
+/// too many members for a release, so only long names can exceed its limits.
+pub(crate) fn check_holders(footprint: &Footprint) -> CommandResult<()> {
     let puts = || footprint.written.iter().filter_map(|(name, after)| Some((name, &after.as_ref()?.0)));
-    if !footprint.does_more_than_extend || !puts().any(|(name, _)| name.as_str().contains(READ_HOLD)) {
-        return Ok(());
-    }
-    let hashes = puts().filter(|(_, value)| RedisType::of(value) == RedisType::Hash);
-    let counts = hashes.flat_map(|(_, hash)| StoredParts(hash.as_bytes()).skip(1).step_by(2));
-    if counts.filter_map(|count| integer(count).ok()).fold(0, i64::saturating_add) > READ_HOLDS_MAX {
+    let created = puts().filter(|(name, _)| footprint.looked.get(*name) == Some(&0));
+    let name_bytes = created.map(|(name, _)| name.as_str().len()).max().unwrap_or(1);
+    // A third is left for the other names of a release.
+    let holders_max = NAME_BYTES_MAX / 3 / name_bytes;
+    if holders_max < COLLECTION_BYTES_MAX / 4
+        && footprint.released.is_empty()
+        && let Some((name, _)) = puts().find(|(_, value)| member_count(value) > holders_max)
+    {
         return Err(CommandFault::refused(format_args!(
-            "the read lock is held {READ_HOLDS_MAX} times already, which is the most: try later"
+            "{name} would have more than {holders_max} members, and a release couldn't look at a key of {name_bytes} bytes for each: \
+             try later, or use shorter keys"
         )));
     }
     Ok(())
@@ -35,7 +39,7 @@ pub(crate) fn tag_wake_ups(footprint: &mut Footprint) {
         footprint.released.iter().filter(|name| footprint.written.get(*name) == Some(&None)).count();
     let wake_ups = footprint.written.iter_mut().filter_map(|(name, after)| {
         let (value, _) = after.as_mut()?;
-        let wakes = channel_of(name).is_some() || (released > 0 && RedisType::of(value) == RedisType::List);
+        let wakes = is_channel(name) || (released > 0 && RedisType::of(value) == RedisType::List);
         (wakes && value.as_bytes().len() <= KeyValue::BYTES_MAX).then_some(value)
     });
     for value in wake_ups.take(released.max(1)) {
@@ -90,10 +94,10 @@ impl Omitted {
         if self == Self::Nothing || footprint.looked.keys().all(|name| HelperName::of(name).is_some()) {
             return Vec::new();
         }
-        let is_omitted = |name: &&ResourceName| match channel_of(name) {
-            Some(_) => self == Self::Messages && !footprint.released.is_empty(),
-            None if self == Self::Latch => is_latch(name) && footprint.written.contains_key(*name),
-            None => HelperName::of(name).is_some(),
+        let is_omitted = |name: &&ResourceName| match is_channel(name) {
+            true => self == Self::Messages && !footprint.released.is_empty(),
+            false if self == Self::Latch => is_latch(name) && footprint.written.contains_key(*name),
+            false => HelperName::of(name).is_some(),
         };
         footprint.looked.keys().chain(footprint.written.keys()).filter(is_omitted).cloned().collect()
     }

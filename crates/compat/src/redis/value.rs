@@ -121,6 +121,14 @@ pub fn has_members(value: &KeyValue) -> bool {
     members(value).is_some()
 }
 
+/// How many fields, members or elements a value has.
+pub(crate) fn member_count(value: &KeyValue) -> usize {
+    match RedisType::of(value) {
+        RedisType::List => StoredParts(value.as_bytes()).count(),
+        _ => members(value).map_or(0, Iterator::count),
+    }
+}
+
 /// Whether `after` has a field or a member that `before` lacks.
 pub fn adds_member(before: &KeyValue, after: &KeyValue) -> bool {
     let known: BTreeSet<_> = members(before).into_iter().flatten().collect();

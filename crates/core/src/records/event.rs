@@ -353,6 +353,8 @@ impl Event {
     /// An upper bound of the bytes of key values that this event keeps in memory.
     pub fn value_bytes(&self) -> usize {
         let EventKind::Resource { requester: Requester::Key(states), .. } = &self.kind else { return 0 };
-        states.0.states().into_iter().flatten().map(|key| key.value.as_bytes().len()).sum()
+        // The name of a Redis key may be as large as a value.
+        let of_name = states.0.key().name.as_str().len().saturating_sub(ResourceName::BYTES_MAX);
+        of_name + states.0.states().into_iter().flatten().map(|key| key.value.as_bytes().len()).sum::<usize>()
     }
 }

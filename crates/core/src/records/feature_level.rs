@@ -64,6 +64,8 @@ impl FeatureLevel {
     pub const LASTING_LEASES: Self = Self(9);
     /// The policy doesn't limit the wait that a request names.
     pub const LONG_WAITS: Self = Self(9);
+    /// A transaction can read and delete many more keys, and a list that wakes waiters passes the limit on keys without an end.
+    pub const LARGE_RELEASES: Self = Self(9);
     /// An acquire can be the start of a job, of which the table keeps a record.
     pub const JOBS: Self = Self(9);
     /// The loss of a cell takes the tokens to the clock, and not ahead of it.

@@ -26,6 +26,12 @@ pub use tag::ValueTag;
 pub const TRANSACTION_SIZE_MAX: usize = 2_048;
 /// The same below [`FeatureLevel::LASTING_KEYS`](crate::FeatureLevel::LASTING_KEYS).
 pub const SMALL_TRANSACTION_SIZE_MAX: usize = 256;
+/// The most compares and operations of a transaction with at most [`LARGE_TRANSACTION_PUTS_MAX`] puts, from
+/// [`FeatureLevel::LARGE_RELEASES`](crate::FeatureLevel::LARGE_RELEASES). It lets a release compare and delete a key for each member
+/// of the largest collection. A member takes at least four bytes, apart from the few that are shorter than two.
+pub const LARGE_TRANSACTION_SIZE_MAX: usize = 2 * (COLLECTION_BYTES_MAX / 4 + TRANSACTION_SIZE_MAX);
+/// See [`LARGE_TRANSACTION_SIZE_MAX`].
+pub const LARGE_TRANSACTION_PUTS_MAX: usize = TRANSACTION_SIZE_MAX / 2;
 /// The most bytes of a value: room for the configuration of Patroni.
 pub const VALUE_BYTES_MAX: usize = 16 << 10;
 /// The most bytes of a Redis hash, list or set: room for 1,024 readers or waiters of Redisson with the longest ids.

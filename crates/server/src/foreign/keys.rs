@@ -2,7 +2,7 @@
 //! metrics.
 
 use super::watchers::KeyWatchers;
-use super::{scan, watch};
+use super::{changes, scan, watch};
 use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
 use crate::routing::KeyRoute;
 use crate::routing::import_arrivals::ClientAttempt;
@@ -23,6 +23,7 @@ use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection
 use kunci_process::stall::InputWatch;
 use kunci_replica::Lead;
 use kunci_types::{Owner, ReplicationMode, ResourceName, Revision, Ttl};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -78,6 +79,17 @@ impl ProtocolNode for RoutedNode {
 impl RedisNode for RoutedNode {
     fn wall_time(&self) -> BoxFuture<'_, ProtocolResult<Duration>> {
         Box::pin(self.route.wall_time())
+    }
+
+    fn has_changed<'a>(
+        &'a self,
+        after: &'a BTreeMap<ResourceName, Revision>,
+        until: Revision,
+    ) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let Ok(service) = self.route.service() else { return true };
+            changes::has_changed(service, after, until).await
+        })
     }
 }
 

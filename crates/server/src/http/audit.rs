@@ -198,7 +198,7 @@ fn filter(
     [resource, prefix, owner, caller, address, kind, token, session, from, to]: [Option<String>; 10],
 ) -> Result<SearchFilter, Invalid> {
     let token = token.map(|text| number("token", &text, 1, NUMBER_MAX)).transpose()?;
-    resource.as_deref().map(kunci_api::wire::resource).transpose()?;
+    resource.as_deref().map(kunci_api::wire::listed_resource).transpose()?;
     if let Some(Err(fault)) = owner.as_deref().map(Owner::parse) {
         return Err(Invalid::Value { field: "owner".to_owned(), text: fault.to_string() });
     }

@@ -7,7 +7,7 @@ use axum::extract::{FromRequestParts, Request};
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use kunci_api::wire::{Code, Problem, parse, resource};
+use kunci_api::wire::{Code, Problem, listed_resource, parse, resource};
 use kunci_core::LARGE_REQUEST_NAMES;
 use kunci_process::fair::{self, CallerTurn, LargeRequest};
 use kunci_types::ResourceName;
@@ -24,7 +24,10 @@ impl FromRequestParts<HttpConnections> for Resource {
 
     async fn from_request_parts(parts: &mut Parts, shared: &HttpConnections) -> Result<Self, HttpRefusal> {
         let segment = parts.uri.path().split('/').nth(2).unwrap_or_default();
-        let name = decode("resource", segment).and_then(|text| resource(&text));
+        let takes_no_lock = parts.method.is_safe()
+            || matches!(parts.uri.path().split('/').nth(3), Some("force-release" | "open"));
+        let read = if takes_no_lock { listed_resource } else { resource };
+        let name = decode("resource", segment).and_then(|text| read(&text));
         Ok(Self(name.map_err(|invalid| shared.refuse(invalid))?))
     }
 }

@@ -19,11 +19,11 @@ pub(super) fn data_kind(view: &View<'_>, name: &ResourceName, token: FencingToke
     view.key(name).filter(|key| key.of == ViewOf::Key && key.token == token).as_ref().and_then(kind_of)
 }
 
-/// A key is data if clients count with it, or mean it to last.
+/// A key is data if clients count with it, or mean it to last. A Redis string without a TTL is a lock, as `SETNX` takes it.
 fn kind_of(key: &KeyView) -> Option<&'static str> {
     let tag = ValueTag::of(&key.value);
     let is_state = tag.has(ValueTag::COUNTER.with(ValueTag::STATE));
-    if !is_state && key.remaining_ms.is_some() {
+    if !is_state && (key.remaining_ms.is_some() || tag.has(ValueTag::MAY_BE_LOCK)) {
         return None;
     }
     Some(match key.value.form() {

@@ -24,7 +24,7 @@ impl Service {
     pub async fn ask_keys(&self, request: KeyRequest, from: &CallSource) -> Outcome<KeyAnswer> {
         // The size is checked before the access rights, because checking those takes longer with each name.
         if let KeyRequest::Transact(asked) = &request
-            && asked.is_too_large(FeatureLevel::LOWEST_SERVED)
+            && asked.is_too_large(FeatureLevel::NEWEST)
         {
             return Err(self.counted(Refused::without_state(not_done(self, &KeyRefusal::TooLarge))));
         }
@@ -240,7 +240,8 @@ pub(super) fn not_done(service: &Service, refusal: &KeyRefusal) -> Problem {
             TRANSACTION_SIZE_MAX,
             format!(
                 "the transaction has more than {TRANSACTION_SIZE_MAX} compares and operations, or more than \
-                 {TRANSACTION_BYTES_MAX} bytes of values: name fewer keys"
+                 {TRANSACTION_BYTES_MAX} bytes of values: name fewer keys; from feature level {} it may read and delete more",
+                FeatureLevel::LARGE_RELEASES
             ),
         ),
         KeyRefusal::RangeTooLarge => too_large(

@@ -9,21 +9,10 @@ async fn a_new_cluster_takes_keys_without_an_end_up_to_its_limit() {
     let node = WholeNode::start().await;
     assert_eq!(node.get("/policy").await.body["policy"]["keysWithoutEndMax"], 10_000);
     let mut redis = node.redis().await;
-    for (set, is_endless) in
-        [("SET k 5", false), ("HSET k a 1", true), ("EVAL redis.call('set','k',5) 0", true)]
-    {
+    for set in ["SETNX k a", "SET k 5", "HSET k a 1", "EVAL redis.call('set','k',5) 0"] {
         redis.say(set).await;
-        assert_eq!(
-            (redis.say("TTL k").await == ":-1", redis.say("DEL k").await.as_str()),
-            (is_endless, ":1"),
-            "{set}"
-        );
+        assert_eq!([redis.say("TTL k").await, redis.say("DEL k").await], [":-1", ":1"], "{set}");
     }
-    let mut after_script = node.redis().await;
-    for command in ["MULTI", "EVAL return(1) 0", "SET lock 5", "EXEC"] {
-        after_script.say(command).await;
-    }
-    assert!(redis.say("TTL lock").await.starts_with(":86"), "only a script's own numbers have no end");
     let changed =
         node.call("PUT", "/policy", json!({ "replaces": 0, "policy": { "keysWithoutEndMax": 2 } })).await;
     assert_eq!(changed.body["policy"]["keysWithoutEndMax"], 2, "{}", changed.text);
@@ -33,10 +22,32 @@ async fn a_new_cluster_takes_keys_without_an_end_up_to_its_limit() {
     let put = async |key| node.call("POST", "/v3/kv/put", json!({ "key": key, "value": "dg==" })).await;
     assert_eq!([put("YS8x").await.status, put("YS8x").await.status], [200, 200]);
     assert!(put("YS8y").await.text.contains("keysWithoutEndMax"));
-    assert!(redis.say("INCR other").await.contains("keysWithoutEndMax"));
+    for set in ["INCR other", "SETNX other a", "HSET other a 1", "RPUSH other a"] {
+        assert!(redis.say(set).await.contains("keysWithoutEndMax"), "{set}");
+    }
+    redis.say("SET lock a PX 600000").await;
+    let release = "EVAL redis.call('del','lock')return(redis.call('lpush','wake',1)) 0";
+    assert_eq!([redis.say(release).await, redis.say("TTL wake").await], [":1", ":-1"]);
     let range = node.call("POST", "/v3/kv/range", json!({ "key": "YS8=", "range_end": "YTA=" })).await;
     assert_eq!(range.body["kvs"][0]["version"], "2", "{}", range.text);
-    drop((redis, after_script));
+    drop(redis);
+}
+
+#[virtual_time::test]
+async fn a_lock_without_a_ttl_shows_no_end_and_is_forced_at_once() {
+    let node = WholeNode::start().await;
+    let mut redis = node.redis().await;
+    redis.say("SETNX lock a").await;
+
+    let status = node.get("/locks/lock").await.body;
+    let force = json!({ "fencingToken": status["fencingToken"], "reason": "its holder is dead" });
+    let forced = node.call("POST", "/locks/lock/force-release", force).await;
+
+    // The API shows 366 days for no end.
+    assert!(status["remainingMs"] == 31_622_400_000_u64 && status["metadata"].is_null(), "{status}");
+    assert_eq!(forced.body["released"], true, "{}", forced.text);
+    assert_eq!(redis.say("SETNX lock b").await, ":1");
+    drop(redis);
 }
 
 #[virtual_time::test]

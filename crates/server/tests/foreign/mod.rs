@@ -10,5 +10,6 @@ mod connections;
 mod lasting_keys;
 mod late_writes;
 mod one_table;
+mod redis_keys;
 pub(crate) mod support;
 mod zookeeper;

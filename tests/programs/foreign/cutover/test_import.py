@@ -56,13 +56,12 @@ def test_every_type_is_copied_once_with_its_time(stack: ExitStack, prefix: str) 
 def test_refusals_come_before_anything_is_closed(stack: ExitStack, prefix: str) -> None:
     moved = Import(stack, "redis", prefix)
     old = Redis(HOST, moved.old.port)
-    old.set(prefix.encode() + b"\xff", "secret")
-    old.mset({prefix + "n" * 300: "secret", f"{prefix}large": "secret" * 3_000})
+    old.mset({prefix + "n" * 1_100: "secret", f"{prefix}large": "secret" * 3_000})
     old.set(f"{prefix}long", "secret", ex=200_000)
     old.xadd(f"{prefix}events", {"a": "secret"})
     for options in (["--dry-run", "--watch", "100ms"], ["--json", *AT_ONCE]):
         said = moved(*options, code=1)
-        assert all(part in said for part in ["not UTF-8", "256", "18000 bytes", "keyLifeMsMax=", "type is stream"]), said
+        assert all(part in said for part in ["at most 1024", "18000 bytes", "keyLifeMsMax=", "type is stream"]), said
         assert "secret" not in said and prefix not in run(PROGRAM, "closures")
 
 

@@ -128,13 +128,11 @@ def original(kind: type[Server], count: int, options: list[str], logs: Path) -> 
 
 def on_kunci(redis: list[Suite], etcd: list[Suite], zookeeper: list[Suite]) -> list[Group]:
     always = read_exceptions(FOREIGN / "redis/exceptions.txt")
-    by_default = read_exceptions(FOREIGN / "redis/exceptions-default-policy.txt")
-    # Redis' own tests expect everywhere that a string without a TTL has none.
-    libraries = [suite for suite in redis if not suite.name.startswith("tcl-")]
-    differing = [suite for suite in redis if suite not in libraries or any(one.suite == suite.name for one in by_default)]
+    # Redis' own tests set more keys without a TTL than the default policy allows.
+    own = [suite for suite in redis if suite.name.startswith("tcl-")]
     return [
-        *dealt(Group("redis", kunci, libraries, always + by_default)),
-        Group("redis-without-end", partial(kunci, policy="keysWithoutEnd=true"), differing, always),
+        *dealt(Group("redis", kunci, [suite for suite in redis if suite not in own], always)),
+        Group("redis-without-end", partial(kunci, policy="keysWithoutEnd=true"), own, always),
         Group("etcd", kunci, etcd),
         *dealt(Group("zookeeper", kunci, zookeeper, read_exceptions(FOREIGN / "zookeeper/exceptions.txt"))),
     ]

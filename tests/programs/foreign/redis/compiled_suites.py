@@ -51,7 +51,7 @@ def redisson(name: str, version: str) -> Suite:
 def spring_integration(name: str, version: str, lettuce: str) -> Suite:
     about = f"Spring Integration {version} RedisLockRegistry on Lettuce {lettuce}, own tests"
     clients = [f"org.springframework.integration:spring-integration-redis:{version}", f"io.lettuce:lettuce-core:{lettuce}.RELEASE"]
-    return java(name, about, 12, ["SpringLocks", "Lettuce"], clients)
+    return java(name, about, 13, ["SpringLocks", "Lettuce"], clients)
 
 
 SHEDLOCK = ["net.javacrumbs.shedlock:shedlock-test-support:6.6.1", "net.javacrumbs.shedlock:shedlock-core:6.6.1"]

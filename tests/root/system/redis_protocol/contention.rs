@@ -3,7 +3,7 @@
 //! Each script appends its own number to a list, which so becomes the order in which they have taken effect.
 
 use crate::redis_protocol::client::{Client, PROTOCOLS};
-use crate::redis_protocol::oracle::{OF_TYPES, allow_keys_without_end, command, words};
+use crate::redis_protocol::oracle::{OF_TYPES, command, words};
 use kunci_harness::redis_server::RedisServer;
 use kunci_harness::{Cluster, until};
 use proptest::strategy::{Strategy as _, ValueTree as _};
@@ -67,7 +67,6 @@ fn work(client: usize, [first, second]: [SocketAddr; 2], clock: &AtomicUsize) ->
 fn contended_scripts_take_effect_once_in_an_order_in_which_redis_answers_the_same() {
     let mut nodes = Cluster::of(3).flags(PROTOCOLS).start();
     let (leader, clock) = (nodes.leader(), &AtomicUsize::new(0));
-    allow_keys_without_end(nodes.node(leader));
     let survivor = nodes.address((leader + 1) % 3);
     let calls: BTreeMap<usize, Call> = std::thread::scope(|scope| {
         let addresses = [0, 1, 2].map(|index| nodes.address(index));

@@ -121,7 +121,7 @@ fn data_is_shown_as_what_it_is_and_deleted_only_when_asked() {
         (&["HSET k a 1"], "hash"),
         (&["SADD k a"], "set"),
         (&["ZADD k 1 a"], "sorted set"),
-        (&["SET k a", "PERSIST k"], "value"),
+        (&["SET k a EX 600", "PERSIST k"], "value"),
     ] {
         commands.iter().for_each(|command| drop(client.ask(command)));
         let doubt = if kind == "value" { " without an end, and probably" } else { "," };
@@ -156,7 +156,7 @@ fn a_life_is_never_longer_than_the_policy_allows_and_ends_by_itself() {
     let nodes = Cluster::of(1).flags(PROTOCOLS).start();
     let mut client = Client::to(nodes.address(0));
     assert_eq!(client.ask("SETNX endless a"), ":1");
-    assert!((86_000..=86_400).contains(&client.number("TTL endless")));
+    assert_eq!(client.ask("TTL endless"), ":-1");
     assert_eq!([client.ask("EXPIRE endless 600 NX"), client.ask("EXPIRE endless 9 NX")], [":1", ":0"]);
     assert!(client.ask("SET long a EX 86401").starts_with("-ERR kunci:"));
     assert_eq!(client.ask("SET short a NX PX 50"), "+OK");

@@ -2,14 +2,15 @@
 
 use crate::redis_protocol::client::{Client, PROTOCOLS};
 use kunci_harness::Cluster;
-use kunci_harness::node::Node;
 use kunci_harness::redis_server::RedisServer;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, TestRunner};
-use serde_json::json;
 use std::cell::RefCell;
+
+/// The last is no valid resource name.
+const KEYS: [&str; 3] = ["a", "b", "c\u{1}"];
 
 /// Templates of commands. `K` is a key, `V` a value or a field, `N` a small number, `F` a score, `S` and `M` a TTL in seconds and
 /// in ms, and `A` a time of day.
@@ -49,7 +50,7 @@ pub(super) fn command(among: &[&'static str]) -> impl Strategy<Value = (&'static
 /// Fills in the template of the command at index `place`. TTLs differ by at least 100 s, so no answer depends on timing.
 pub(super) fn words((shape, picks): &(&str, Picks), place: usize) -> Vec<String> {
     let words = shape.split(' ').zip(picks).map(|(word, pick)| match word {
-        "K" => ["a", "b", "c"][*pick].to_owned(),
+        "K" => KEYS[*pick].to_owned(),
         "V" => ["x", "1", "-1"][*pick].to_owned(),
         "N" => ["1", "-1", "2"][*pick].to_owned(),
         "F" => ["0.1", "-2", "70.5"][*pick].to_owned(),
@@ -87,7 +88,7 @@ fn program(of_type: &'static str) -> impl Strategy<Value = Vec<Vec<String>>> {
                 _ => vec![a],
             }
         });
-        let state = ["a", "b", "c"].into_iter().flat_map(|key| {
+        let state = KEYS.into_iter().flat_map(|key| {
             [
                 "TYPE @",
                 "TTL @",
@@ -125,12 +126,6 @@ fn answers(client: &mut Client, program: &[Vec<String>], together: usize) -> Vec
     batches.collect()
 }
 
-pub(super) fn allow_keys_without_end(node: &Node) {
-    let change = json!({ "policy": { "keysWithoutEnd": true }, "replaces": 0 });
-    let (status, said) = node.call("PUT", "/policy", Some(&change)).unwrap();
-    assert_eq!(status, 200, "{said}");
-}
-
 /// Runs `check` on clients of kunci and of Redis, for this many random cases.
 fn beside_redis<S: Strategy>(
     cases: u32,
@@ -138,7 +133,6 @@ fn beside_redis<S: Strategy>(
     check: impl Fn(S::Value, &mut [Client; 2]) -> Result<(), TestCaseError>,
 ) {
     let nodes = Cluster::of(1).flags(PROTOCOLS).flags("--redis-flush").start();
-    allow_keys_without_end(nodes.node(0));
     let redis = RedisServer::start(nodes.directory(), &[]);
     let redis_address = redis.url().strip_prefix("redis://").unwrap().parse().unwrap();
     let clients = RefCell::new([nodes.address(0), redis_address].map(Client::to));

@@ -187,7 +187,7 @@ pub(super) async fn locks_once(clients: &mut Clients, wanted: &LockQuery) -> Vec
 }
 
 async fn detail(calls: &Calls, resource: &str) -> Result<Detail, String> {
-    let resource = &names::resource(resource).map_err(|failure| failure.text)?;
+    let resource = &names::listed(resource).map_err(|failure| failure.text)?;
     let (lock, queue, history) = tokio::try_join!(
         in_time(calls.whole_status(resource)),
         in_time(calls.queue(resource)),

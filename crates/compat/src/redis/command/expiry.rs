@@ -68,7 +68,7 @@ pub(super) fn expire(draft: &mut KeyDraft<'_>, words: &[Bytes], expiry: Expiry) 
     let name = draft.name(&words[0])?;
     let Some(value) = draft.value(&name)? else { return Ok(RedisAnswer::Integer(0)) };
     if words.len() > 2 {
-        // The client doesn't know of a TTL that only the policy gave the key.
+        // The client doesn't know of a TTL that a node of 0.4.0 gave the key.
         let left =
             if ValueTag::of(&value).has(ValueTag::WITHOUT_TTL) { None } else { draft.remaining_ms(&name)? };
         let is_met = match left.map(i128::from) {

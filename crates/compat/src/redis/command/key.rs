@@ -43,7 +43,7 @@ pub(super) fn rename(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult
         draft.replace(
             &to,
             value,
-            left.map_or(KeyLife::Longest, |ms| KeyLife::For(Ttl::from_ms(ms.max(1)))),
+            left.map_or(KeyLife::Endless, |ms| KeyLife::For(Ttl::from_ms(ms.max(1)))),
         )?;
     }
     Ok(RedisAnswer::OK)

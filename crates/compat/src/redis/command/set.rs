@@ -93,7 +93,7 @@ pub(super) fn store(draft: &mut KeyDraft<'_>, words: &[Bytes], read: Function) -
     draft.put_or_delete(
         &name,
         RedisType::Set.of_parts(&parts)?,
-        (!parts.is_empty()).then_some(KeyLife::Longest),
+        (!parts.is_empty()).then_some(KeyLife::Endless),
     )?;
     Ok(RedisAnswer::number(parts.len()))
 }

@@ -8,7 +8,7 @@ use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::number::integer;
 use crate::redis::value::{RedisType, value};
 use bytes::Bytes;
-use kunci_core::key::KeyLife;
+use kunci_core::key::{KeyLife, ValueTag};
 use kunci_types::{KeyValue, ResourceName, ValueForm};
 use twox_hash::XxHash3_64;
 
@@ -102,7 +102,7 @@ pub(super) fn set(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
     let life = match options.expiry {
         Some((expiry, word)) => expiry.life(draft, word, "set")?,
         None if options.keeps_life => Some(KeyLife::Kept),
-        None => Some(KeyLife::Longest),
+        None => Some(KeyLife::Endless),
     };
     let name = draft.name(&words[0])?;
     let value = value(ValueForm::Plain, &words[1])?;
@@ -113,6 +113,7 @@ pub(super) fn set(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
         return Ok(old.unwrap_or(RedisAnswer::Nil));
     }
     draft.footprint.has_set_if_held |= options.condition == Some(Condition::Held);
+    let value = if life == Some(KeyLife::Endless) { ValueTag::MAY_BE_LOCK.on(value) } else { value };
     draft.put_or_delete(&name, value, life)?;
     Ok(old.unwrap_or(RedisAnswer::OK))
 }

@@ -10,7 +10,7 @@ use crate::redis::command::messages_of;
 use crate::redis::fault::{CommandFault, CommandResult, shown};
 use crate::redis::glob::Glob;
 use crate::redis::limits::{STRANGERS_TOPICS_MAX, WATCHES_MAX};
-use crate::redis::names::{channel_name, channel_of};
+use crate::redis::names::{channel_name, channel_of, start_of_channel_names};
 use crate::redis::sentinel::{is_sentinel_channel, matches_sentinel_channel};
 use crate::redis::subscribers::{Subscribed, Topic};
 use bytes::Bytes;
@@ -61,7 +61,7 @@ impl TopicKind {
             Self::Channel => (Topic::Channel(word.clone()), KeySelection::One(channel_name(word)?)),
             Self::Pattern => {
                 let pattern = Glob::parse(word)?;
-                let keys = KeySelection::WithoutSession(pattern.prefix().into());
+                let keys = KeySelection::WithoutSession(start_of_channel_names(pattern.prefix()).into());
                 (Topic::Pattern(pattern), keys)
             }
         })
@@ -186,18 +186,23 @@ fn pushes_of(change: Option<KeyEvent>, topic: &Topic) -> Vec<Push> {
     else {
         return Vec::new();
     };
-    if matches!(topic, Topic::Pattern(pattern) if !pattern.matches(channel.as_bytes())) {
+    if matches!(topic, Topic::Pattern(pattern) if !pattern.matches(&channel)) {
         return Vec::new();
     }
-    messages_of(&key.value).into_iter().map(|text| message(topic, channel, text)).collect()
+    messages_of(&key.value).into_iter().map(|text| message(topic, &channel, text)).collect()
 }
 
 /// A message on `channel`, as a subscriber of `topic` gets it.
-pub(super) fn message(topic: &Topic, channel: &str, text: Bytes) -> Push {
+pub(super) fn message(topic: &Topic, channel: impl AsRef<[u8]>, text: Bytes) -> Push {
     let words = match topic {
         Topic::Channel(whole) => vec!["message".into(), whole.clone(), text],
         Topic::Pattern(pattern) => {
-            vec!["pmessage".into(), pattern.as_bytes().clone(), channel.to_owned().into(), text]
+            vec![
+                "pmessage".into(),
+                pattern.as_bytes().clone(),
+                Bytes::copy_from_slice(channel.as_ref()),
+                text,
+            ]
         }
     };
     Push::Message(RedisAnswer::Push(RedisAnswer::texts(words)))

@@ -63,7 +63,7 @@ impl RedisConnection {
     }
 
     fn range_of(&self, pattern: &Glob) -> KeyRange {
-        KeyRange::of(KeySelection::WithoutSession((self.user.database.prefix() + pattern.prefix()).into()))
+        KeyRange::of(KeySelection::WithoutSession(self.user.database.start_of_names(pattern.prefix()).into()))
     }
 
     async fn read_range(&mut self, range: KeyRange) -> Served<OperationResult> {
@@ -73,10 +73,10 @@ impl RedisConnection {
 
     async fn matching(&mut self, keys: &[KeyView], pattern: &Glob) -> Vec<RedisAnswer> {
         let (mut found, database) = (Vec::new(), self.user.database);
-        // One match can take 0.1 ms.
-        for some in keys.chunks(8) {
+        // One match can take 0.4 ms.
+        for some in keys.chunks(2) {
             let some = some.iter().filter_map(|key| database.key(&key.name));
-            found.extend(some.filter(|key| pattern.matches(key.as_bytes())).map(RedisAnswer::text));
+            found.extend(some.filter(|key| pattern.matches(key)).map(RedisAnswer::text));
             kunci_process::fair::yield_if_due().await;
         }
         found

@@ -29,8 +29,8 @@ const WAKE_AGAIN_AFTER: Duration = Duration::from_secs(1);
 impl RedisConnection {
     /// What moves send to a subscription that has begun at this revision. It is refused if its namespace has left already.
     pub(super) fn pushes_of_moves(&self, topic: &Topic, began: Revision) -> Served<BoxStream<'static, Push>> {
-        let (name, wake_ups) = subject_of(topic);
-        let name = self.user.database.prefix() + name;
+        let (subject, wake_ups) = subject_of(topic);
+        let name = self.user.database.start_of_names(subject);
         let namespace = match (name.split_once('/'), topic) {
             (Some((namespace, _)), _) => namespace.to_owned(),
             (None, Topic::Channel(_)) => name,
@@ -66,14 +66,14 @@ impl RedisConnection {
 }
 
 /// The name that a topic is about, or the beginning of that name, and its [`WAKE_UPS`].
-fn subject_of(topic: &Topic) -> (&str, &'static [&'static str]) {
+fn subject_of(topic: &Topic) -> (&[u8], &'static [&'static str]) {
     let channel = match topic {
-        Topic::Channel(channel) => str::from_utf8(channel).unwrap_or_default(),
+        Topic::Channel(channel) => channel,
         Topic::Pattern(pattern) => return (pattern.prefix(), &[]),
     };
     let of_redisson = WAKE_UPS.iter().find_map(|(prefix, messages)| {
-        let rest = channel.strip_prefix(prefix)?;
-        Some((without_braces(rest).unwrap_or(rest), *messages))
+        let rest = str::from_utf8(channel).ok()?.strip_prefix(prefix)?;
+        Some((without_braces(rest).unwrap_or(rest).as_bytes(), *messages))
     });
     of_redisson.unwrap_or((channel, &[]))
 }

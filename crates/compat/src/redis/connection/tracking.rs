@@ -8,7 +8,7 @@ use crate::redis::answer::{RedisAnswer, RespVersion};
 use crate::redis::command::is;
 use crate::redis::decide::{Decided, TrackingUse};
 use crate::redis::fault::{CommandFault, CommandResult};
-use crate::redis::limits::{AWAITED_MAX, WATCHES_MAX};
+use crate::redis::limits::{AWAITED_MAX, KEY_BYTES_MAX, WATCHES_MAX};
 use crate::redis::names::key_of;
 use bytes::Bytes;
 use futures::StreamExt as _;
@@ -41,7 +41,7 @@ pub(super) struct Tracking {
     has_exception: bool,
     keys: BTreeMap<ResourceName, TrackedKey>,
     /// Each prefix of `BCAST`, and its watch.
-    prefixes: Vec<(String, PushSource)>,
+    prefixes: Vec<(Bytes, PushSource)>,
 }
 
 struct TrackedKey {
@@ -70,7 +70,7 @@ impl Tracking {
     }
 
     /// The options of `CLIENT TRACKING ON`, and its prefixes.
-    fn parse(mut options: &[Bytes]) -> CommandResult<(Self, Vec<&str>)> {
+    fn parse(mut options: &[Bytes]) -> CommandResult<(Self, Vec<&[u8]>)> {
         let (mut tracking, mut prefixes) = (Self::default(), Vec::new());
         while let [option, rest @ ..] = options {
             options = rest;
@@ -79,8 +79,10 @@ impl Tracking {
                 (b"optout", _, TrackingMode::Reads) => tracking.mode = TrackingMode::OptOut,
                 (b"bcast", _, TrackingMode::Reads) => tracking.mode = TrackingMode::Broadcast,
                 (b"noloop", ..) => tracking.skips_own_writes = true,
-                (b"prefix", [prefix, rest @ ..], _) if prefixes.len() < AWAITED_MAX => {
-                    prefixes.push(str::from_utf8(prefix).map_err(|_| CommandFault::syntax())?);
+                (b"prefix", [prefix, rest @ ..], _)
+                    if prefixes.len() < AWAITED_MAX && prefix.len() <= KEY_BYTES_MAX =>
+                {
+                    prefixes.push(&prefix[..]);
                     options = rest;
                 }
                 (b"redirect", ..) => {
@@ -93,7 +95,7 @@ impl Tracking {
             TrackingMode::Broadcast if tracking.skips_own_writes => {
                 Err(CommandFault::refused("BCAST has no NOLOOP"))
             }
-            TrackingMode::Broadcast if prefixes.is_empty() => Ok((tracking, vec![""])),
+            TrackingMode::Broadcast if prefixes.is_empty() => Ok((tracking, vec![b""])),
             TrackingMode::Broadcast => Ok((tracking, prefixes)),
             _ if prefixes.is_empty() => Ok((tracking, prefixes)),
             _ => Err(CommandFault::mistake("PREFIX option requires BCAST mode to be enabled")),
@@ -127,12 +129,12 @@ impl RedisConnection {
                 self.discovery.lacks_watch = true;
                 break;
             }
-            let keys = KeySelection::WithoutSession((self.user.database.prefix() + prefix).into());
+            let keys = KeySelection::WithoutSession(self.user.database.start_of_names(prefix).into());
             let changes = watch_changes(&*self.user.keys, keys, None).await?;
             let key = |change: KeyEvent| change.after.or(change.before);
             let pushes = changes
                 .map(move |change| change.and_then(key).map_or(Push::Missed, |key| Push::Changed(key.name)));
-            tracking.prefixes.push((prefix.to_owned(), self.pushes.add(pushes)));
+            tracking.prefixes.push((Bytes::copy_from_slice(prefix), self.pushes.add(pushes)));
         }
         if let Some(old) = self.tracking.take() {
             tracking.keys = old.keys;

@@ -4,7 +4,7 @@
 //!
 //! - No name is put by one job and deleted by another. A release would otherwise not pass the lock to the waiters of other
 //!   protocols, and a closure would not see an acquire.
-//! - No job needs what only the commit decides: a fencing token, a revision, or the TTL that the policy gives a key.
+//! - No job needs what only the commit decides: a fencing token, a revision, or the time that a key has left.
 //! - A transaction has one owner. So one connection creates all its keys, except for messages and the helper keys of libraries.
 
 use crate::redis::answer::RedisAnswer;
@@ -14,7 +14,7 @@ use crate::redis::derived::is_derived;
 use crate::redis::draft::{Footprint, NameSource, NameState};
 use crate::redis::job::Run;
 use crate::redis::limits::UNSENT_BYTES_MAX;
-use crate::redis::names::{channel_of, without_database};
+use crate::redis::names::{is_channel, without_database};
 use crate::redis::value::RedisType;
 use kunci_core::key::{
     KeyLife, KeyView, SMALL_TRANSACTION_SIZE_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_SIZE_MAX, ValueTag,
@@ -123,15 +123,16 @@ impl Group {
         // `TIME` must be later than it was for a script whose writes it sees.
         let repeats_time =
             !rules.is_hot && job.clock_use == ClockUse::Reads && all.clock_use == ClockUse::Reads;
-        // Only the leader knows when a key ends whose put has no TTL.
+        // Only the leader knows when a key ends that keeps its TTL.
         let lacks_ttl = |(name, after): (_, &Option<_>)| {
-            job.looked.contains_key(name) && !matches!(after, None | Some((_, KeyLife::For(_))))
+            job.looked.contains_key(name)
+                && !matches!(after, None | Some((_, KeyLife::For(_) | KeyLife::Endless)))
         };
         let is_unknown = job.uses_revision || (job.is_timed && all.written.iter().any(lacks_ttl));
         let can_be_merged = |(name, later): (_, &Option<(KeyValue, _)>)| match (all.written.get(name), later)
         {
             (None, _) => true,
-            (Some(Some((earlier, _))), Some((later, _))) if channel_of(name).is_some() => {
+            (Some(Some((earlier, _))), Some((later, _))) if is_channel(name) => {
                 both_messages(earlier, later).is_some()
             }
             // The later put would take the earlier one through a closure.
@@ -152,7 +153,9 @@ impl Group {
                 if *life == KeyLife::Kept {
                     *life = *earlier_life;
                 }
-                if let Some(both) = channel_of(name).and_then(|_| both_messages(earlier, value)) {
+                if is_channel(name)
+                    && let Some(both) = both_messages(earlier, value)
+                {
                     *value = both;
                 }
             }
@@ -175,7 +178,7 @@ pub(super) fn contested_name(job: &Footprint) -> Option<&ResourceName> {
 }
 
 fn is_helper(name: &ResourceName) -> bool {
-    channel_of(name).is_some() || is_derived(without_database(name.as_str()).1)
+    is_channel(name) || is_derived(without_database(name.as_str()).1)
 }
 
 /// The keys that get a new owner, except for helpers.
@@ -231,7 +234,7 @@ impl NameSource for AfterGroup<'_> {
     }
 
     fn knows_time(&self, name: &ResourceName) -> bool {
-        matches!(self.group.written.get(name), Some(Some((_, KeyLife::For(_)))))
+        matches!(self.group.written.get(name), Some(Some((_, KeyLife::For(_) | KeyLife::Endless))))
             || self.source.knows_time(name)
     }
 

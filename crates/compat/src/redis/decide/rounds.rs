@@ -14,10 +14,10 @@ use crate::redis::fault::{CommandFault, is_passing};
 use crate::redis::hot::{NameQueue, WaitEnd, WaitKind};
 use crate::redis::job::KeyJob;
 use crate::redis::knowledge::{GuessUse, NameKnowledge};
-use crate::redis::limits::{NAMES_MAX, QUICK_BUDGET, ROUNDS_MAX};
+use crate::redis::limits::{QUICK_BUDGET, ROUNDS_MAX};
 use crate::redis::release::Omitted;
 use kunci_api::wire::{Code, Problem};
-use kunci_core::key::{TRANSACTION_BYTES_MAX, TRANSACTION_SIZE_MAX, TransactionOutcome};
+use kunci_core::key::{TRANSACTION_BYTES_MAX, TransactionOutcome};
 use kunci_types::{ResourceName, Revision};
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
@@ -58,16 +58,21 @@ impl<'a> Rounds<'a> {
         context: RunContext<'a>,
         may_share: bool,
     ) -> Self {
+        let mut knowledge = NameKnowledge::new(&*user.keys);
+        let watches_absent = jobs[0].absent_watched().is_some();
+        if watches_absent {
+            knowledge.trust = GuessUse::Names;
+        }
         Self {
             user,
             jobs,
             context,
-            knowledge: NameKnowledge::new(&*user.keys),
+            knowledge,
             time: None,
             omitted: Omitted::Nothing,
             revision: None,
             has_lost: false,
-            may_share,
+            may_share: may_share && !watches_absent,
             turn: None,
             has_waited: false,
             must_be_served: false,
@@ -115,19 +120,30 @@ impl<'a> Rounds<'a> {
         }
         let footprint = &group.footprint;
         let is_renewal = self.is_one_script(&group) && is_renewal(footprint);
-        if is_renewal && (has_too_many(footprint) || footprint.value_bytes() > TRANSACTION_BYTES_MAX) {
+        if is_renewal && (footprint.is_large() || footprint.value_bytes() > TRANSACTION_BYTES_MAX) {
             return self.renew_in_parts(Parts::Large).await;
         }
-        if has_too_many(footprint)
-            && (self.knowledge.is_certain(footprint) || footprint.looked.len() > NAMES_MAX)
-        {
+        if footprint.has_too_many_puts() && self.knowledge.is_certain(footprint) {
             return Break(Ok(Decided::refused(too_many_names(), 1)));
         }
+        self.check_absent(footprint).await?;
         match self.settle(&group).await {
             Ok(true) => Break(Ok(self.finish(group))),
             Ok(false) => Continue(()),
             Err(problem) => self.handle_refusal(&problem, &group).await,
         }
+    }
+
+    /// Aborts an `EXEC` if a key that was absent at its `WATCH` has come and gone. No compare shows that, so such a job first reads
+    /// its names, and the events up to that read decide.
+    async fn check_absent(&self, footprint: &Footprint) -> Step {
+        if let (Some(absent), Some(read_at)) = (self.jobs[0].absent_watched(), self.revision)
+            && self.knowledge.is_certain(footprint)
+            && self.user.server.node.has_changed(absent, read_at).await
+        {
+            return Break(Ok(Decided { answers: vec![RedisAnswer::NilList], ..Decided::default() }));
+        }
+        Continue(())
     }
 
     /// The queue in which a write of this name has to wait.
@@ -270,7 +286,7 @@ impl<'a> Rounds<'a> {
         }
         let may_count = self.knowledge.trust == GuessUse::Writes
             && has_time
-            && !(footprint.has_guessed_time || has_too_many(footprint));
+            && !(footprint.has_guessed_time || footprint.has_too_many_puts());
         let is_error = |answer| matches!(answer, &RedisAnswer::Error(_));
         let is_worth_a_try = may_count && !group.answers.iter().flatten().any(is_error);
         let names = || footprint.looked.keys().cloned().collect::<Vec<_>>();
@@ -336,8 +352,4 @@ impl<'a> Rounds<'a> {
         self.knowledge.learn_of_block(problem)
             || (!self.knowledge.is_certain(footprint) && self.knowledge.distrust(problem, footprint))
     }
-}
-
-fn has_too_many(footprint: &Footprint) -> bool {
-    footprint.looked.len() + footprint.write_count() > TRANSACTION_SIZE_MAX
 }

@@ -8,7 +8,7 @@ use crate::redis::job::{KeyJob, Run};
 use crate::redis::knowledge::NameKnowledge;
 use crate::redis::limits::{FULL_BUDGET, HOT_GROUP_TIME_MAX, QUICK_BUDGET, ScriptBudget};
 use crate::redis::redlock::RedlockServer;
-use crate::redis::release::{check_readers, tag_extension, tag_wake_ups};
+use crate::redis::release::{check_holders, tag_extension, tag_wake_ups};
 use kunci_process::{fair, now, since};
 use kunci_types::ResourceName;
 use std::time::Duration;
@@ -118,7 +118,7 @@ impl KeyUser {
             Some(node) => RedlockServer { keys, node, patterns }.run(job, source, context),
             None => job.run(source, context, &[]),
         };
-        if let Err(fault) = check_readers(&footprint) {
+        if let Err(fault) = check_holders(&footprint) {
             return (fault.into(), footprint.without_writes());
         }
         tag_wake_ups(&mut footprint);

@@ -6,7 +6,7 @@ use crate::redis::draft::{Footprint, NameSource, NameState};
 use crate::redis::helper::HelperName;
 use crate::redis::hot::{HotWaiter, QueueTurn};
 use crate::redis::limits::HOT_GROUP_CONNECTIONS_MAX;
-use crate::redis::names::channel_of;
+use crate::redis::names::is_channel;
 use crate::redis::value::RedisType;
 use kunci_types::{ResourceName, Revision};
 
@@ -114,7 +114,7 @@ pub(super) fn may_be_refused(job: &Footprint, source: &mut dyn NameSource) -> bo
             let is_collection = RedisType::of(after) != RedisType::String;
             after.as_bytes() == before || (is_collection && after.as_bytes().len() < before.len())
         };
-        channel_of(name).is_some()
+        is_channel(name)
             || HelperName::of(name).is_some()
             || matches!(source.state(name), NameState::Held(key) if is_kept_or_shrunk(key.value.as_bytes()))
     });

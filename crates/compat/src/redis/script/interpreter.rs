@@ -125,6 +125,7 @@ impl Interpreter {
                     Err(mistake @ CommandFault::Mistake(_)) => mistake.into(),
                     Err(refusal) => return Err(stop(meter, refusal)),
                 };
+                meter.borrow_mut().keys = u32::try_from(draft.footprint.looked.len()).unwrap_or(0);
                 convert::to_lua(lua, answer, version(resp))
             })?;
             // Under a limit the binding makes a protected call for each value, so the limit begins as late as it can.

@@ -23,6 +23,8 @@ pub(super) enum Stop {
 pub(super) struct Meter {
     budget: ScriptBudget,
     steps: u32,
+    /// How many keys the scripts have looked at.
+    pub(super) keys: u32,
     next_check: Instant,
     /// The thread's processor time at the start. Time during which the thread doesn't run must not count.
     began: Duration,
@@ -31,7 +33,7 @@ pub(super) struct Meter {
 
 impl Meter {
     pub(super) fn new(budget: ScriptBudget) -> Self {
-        Self { budget, steps: 0, next_check: now() + CHECK_EVERY, began: thread_time(), stop: None }
+        Self { budget, steps: 0, keys: 0, next_check: now() + CHECK_EVERY, began: thread_time(), stop: None }
     }
 
     /// Counts a step, and says whether the script may go on.
@@ -39,12 +41,13 @@ impl Meter {
         if self.stop.is_some() {
             return false;
         }
-        let ScriptBudget { steps, time } = self.budget;
+        let ScriptBudget { steps, time, time_per_key } = self.budget;
         self.steps += 1;
         if self.steps > steps {
             self.stop_at(format_args!("{steps} steps"));
         } else if now() >= self.next_check {
             self.next_check = now() + CHECK_EVERY;
+            let time = time + time_per_key * self.keys;
             if thread_time().saturating_sub(self.began) > time {
                 self.stop_at(format_args!("{} ms", time.as_millis()));
             }

@@ -246,7 +246,11 @@ async fn attempts_to_take_a_key_are_slowed_down_after_its_notifications_were_ref
 #[tokio::test(start_paused = true)]
 async fn repeated_refusals_are_slowed_down_until_the_client_writes() {
     let mut client = FakeNode::default().connect();
-    for refused in ["XADD s 1", "GET db1/k", "EVAL return(math.max(0,redis.call('pttl','free'))) 0"] {
+    for refused in [
+        "XADD s 1",
+        &format!("GET {}", "k".repeat(1_025)),
+        "EVAL return(math.max(0,redis.call('pttl','free'))) 0",
+    ] {
         let began = now();
         client.ask("SET k a").await;
         client.ask(refused).await;

@@ -123,8 +123,9 @@ async fn a_refused_script_leaves_nothing_in_the_transaction_of_the_next_command(
     let mut client = node.connect();
     client.ask("SET k holder").await;
     for writes in ["redis.call('set','k','other')", "redis.call('del','k')redis.call('hset','k','a',1)"] {
-        let answers = client.ask(&format!("EVAL {writes}redis.call('get','db1/k') 0; SET next 1")).await;
-        assert!(answers.starts_with("-ERR kunci: a name that") && answers.ends_with("; +OK"), "{answers}");
+        let answers =
+            client.ask(&format!("EVAL {writes}redis.call('get',string.rep('k',9999)) 0; SET next 1")).await;
+        assert!(answers.starts_with("-ERR kunci: the key has") && answers.ends_with("; +OK"), "{answers}");
         assert_eq!(client.ask("GET k").await, "holder");
     }
 }
@@ -205,14 +206,15 @@ async fn as_many_keys_as_a_transaction_holds_are_decided_even_on_a_stale_guess()
     let mut client = node.connect();
     let keys = |count| (0..count).map(|number| format!("k{number}")).collect::<Vec<_>>().join(" ");
     let take = "local n = 0 for _, key in ipairs(KEYS) do n = n + redis.call('setnx', key, 1) end return n";
-    let most = NAMES_MAX / 2;
+    let most = kunci_core::key::LARGE_TRANSACTION_PUTS_MAX;
     let too_many = client.eval(take, &format!("{} {}", most + 1, keys(most + 1))).await;
     assert!(too_many.starts_with("-ERR kunci: too many keys"), "{too_many}");
     node.fixture().stale = Some(Default::default());
     client.ask("SET k7 a").await;
     assert_eq!(client.eval(take, &format!("{most} {}", keys(most))).await, format!(":{}", most - 1));
+    let look = "for i = 1, ARGV[1], 4 do redis.call('exists', i, i + 1, i + 2, i + 3) end";
     assert!(
-        client.ask(&format!("EXISTS {}", keys(NAMES_MAX + 1))).await.starts_with("-ERR kunci: too many keys")
+        client.eval(look, &format!("0 {}", NAMES_MAX + 1)).await.starts_with("-ERR kunci: too many keys")
     );
 }
 
@@ -225,9 +227,9 @@ async fn exec_changes_nothing_after_a_change_of_a_watched_key_or_a_refusal() {
     assert_eq!(client.ask("EXEC; GET k").await, "*-1; b");
     assert!(
         client
-            .ask("MULTI; DEL k; SET db1/k a; EXEC")
+            .ask(&format!("MULTI; DEL k; SET {} a; EXEC", "k".repeat(9_999)))
             .await
-            .contains("+QUEUED; -ERR kunci: a name that begins")
+            .contains("+QUEUED; -ERR kunci: the key has")
     );
     assert!(client.ask("MULTI; DEL k; XADD z 1 a; EXEC").await.contains("; -EXECABORT"));
     assert_eq!(

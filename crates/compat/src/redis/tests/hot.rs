@@ -3,7 +3,7 @@
 use super::FakeNode;
 use super::decisions::puts;
 use super::node::Talker;
-use crate::redis::limits::{READ_HOLDS_MAX, WAITED_MAX};
+use crate::redis::limits::WAITED_MAX;
 use futures::future::join_all;
 use kunci_api::wire::{Code, Problem};
 use kunci_core::key::Transaction;
@@ -72,19 +72,6 @@ async fn readers_that_each_look_at_all_others_share_their_commits() {
         assert!(asked.split(' ').count() <= 8, "{asked}");
     }
     assert!(node.fixture().keys.is_empty());
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_read_lock_is_refused_before_it_has_too_many_holds_for_a_release() {
-    let node = FakeNode::default();
-    let mut client = node.connect();
-    client.ask(&format!("HSET k mode read many {}", READ_HOLDS_MAX - 1)).await;
-
-    assert_eq!(client.eval(READ_LOCK, "1 k a").await, ":1");
-    assert!(
-        client.eval(READ_LOCK, "1 k b").await.starts_with("-ERR kunci: the read lock is held 2040 times")
-    );
-    assert_eq!(client.ask("HLEN k").await, ":3");
 }
 
 /// A delete and a put in one transaction would go ahead of the waiters of other protocols.

@@ -7,9 +7,10 @@ use crate::{
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _};
 use kunci_api::wire::{Code, Problem};
+use kunci_core::FeatureLevel;
 use kunci_core::key::{
     Compared, KeyEvent, KeyLife, KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView,
-    OperationResult, Put, TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome, ViewOf,
+    OperationResult, Put, Transaction, TransactionOutcome, ViewOf,
 };
 use kunci_types::{Credentials, NodeId, RaftTerm, ResourceName, Revision};
 use std::collections::BTreeMap;
@@ -31,8 +32,6 @@ pub(crate) struct Fixture {
     pub(crate) required_token: Option<&'static str>,
     pub(crate) stop: CancellationToken,
     pub(crate) watches: Vec<(KeySelection, mpsc::UnboundedSender<KeyEvent>)>,
-    /// The TTL of a key whose client gave none, as in a cluster that allows no key without an end.
-    pub(crate) longest_ms: Option<u64>,
     /// The cluster's last time of day, in µs.
     pub(crate) time_us: u64,
     /// The namespace that has moved to another cell.
@@ -92,7 +91,7 @@ impl FakeNode {
 impl Fixture {
     fn transact(&mut self, transaction: &Transaction) -> ProtocolResult<TransactionOutcome> {
         let Transaction { compares, then, otherwise, .. } = transaction;
-        assert!(compares.len() + then.len() + otherwise.len() <= TRANSACTION_SIZE_MAX);
+        assert!(!transaction.is_too_large(FeatureLevel::NEWEST));
         let reads = then.iter().all(|operation| matches!(operation, KeyOperation::Range(_)));
         self.asked.push(if reads { "read" } else { "write" });
         if let Some(problem) = self.meddler.as_mut().and_then(|meddler| meddler(transaction, &mut self.keys))
@@ -136,9 +135,9 @@ impl Fixture {
             session: None,
             remaining_ms: match life {
                 KeyLife::For(life) => Some(life.as_ms()),
-                KeyLife::Kept => before.as_ref().map_or(self.longest_ms, |key| key.remaining_ms),
-                KeyLife::Longest => self.longest_ms,
-                _ => None,
+                KeyLife::Kept => before.as_ref().expect("a new key would get an end").remaining_ms,
+                KeyLife::Endless => None,
+                other => panic!("{other:?}"),
             },
             of: ViewOf::Key,
         };
@@ -168,6 +167,14 @@ impl ProtocolNode for FakeNode {
 impl RedisNode for FakeNode {
     fn wall_time(&self) -> BoxFuture<'_, ProtocolResult<Duration>> {
         std::future::ready(Ok(kunci_process::since_1970())).boxed()
+    }
+
+    fn has_changed<'a>(
+        &'a self,
+        _: &'a BTreeMap<ResourceName, Revision>,
+        _: Revision,
+    ) -> BoxFuture<'a, bool> {
+        std::future::ready(false).boxed()
     }
 }
 

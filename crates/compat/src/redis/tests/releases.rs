@@ -21,7 +21,7 @@ fn refuse(node: &FakeNode, code: Code, is_refused: fn(&Put) -> bool) {
 
 #[tokio::test(start_paused = true)]
 async fn the_longest_name_is_released_and_a_longer_one_is_not_acquired() {
-    let (node, name) = (FakeNode::default(), "é".repeat(128));
+    let (node, name) = (FakeNode::default(), "é".repeat(512));
     let (mut client, mut waiter) = (node.connect(), node.connect());
     waiter.ask(&format!("SUBSCRIBE c:{name}")).await;
     for latch in
@@ -33,8 +33,38 @@ async fn the_longest_name_is_released_and_a_longer_one_is_not_acquired() {
         assert_eq!(waiter.answer().await, format!("*3 message c:{name} 0"));
     }
     assert!(
-        client.eval("redis.call('set', KEYS[1], 1)", &format!("1 {name}x")).await.contains("at most 256")
+        client.eval("redis.call('set', KEYS[1], 1)", &format!("1 {name}x")).await.contains("at most 1024")
     );
+}
+
+/// Takes the holds from `ARGV[1]` to `ARGV[2]`. Each has a field, and a key that begins with `ARGV[3]`.
+const SHARE: &str = "local fields = {} for i = ARGV[1] + 0, ARGV[2] do redis.call('set', ARGV[3] .. i, 1, 'px', 9000) \
+                     table.insert(fields, i) table.insert(fields, 1) end return redis.call('hset', 'lock', unpack(fields))";
+const UNSHARE: &str = "redis.call('hdel', 'lock', ARGV[1]) redis.call('del', ARGV[2] .. ARGV[1]) local live = 0 \
+                       for _, holder in ipairs(redis.call('hkeys', 'lock')) do \
+                       if redis.call('pttl', ARGV[2] .. holder) > 0 then live = live + 1 end end return live";
+const END_ALL: &str = "for _, holder in ipairs(redis.call('hkeys', 'lock')) do redis.call('del', ARGV[1] .. holder) end \
+                       return redis.call('del', 'lock')";
+
+#[tokio::test(start_paused = true)]
+async fn a_lock_that_has_taken_all_holders_that_it_can_is_released() {
+    for (start, refusal) in
+        [("h".to_owned(), "the value would have"), ("h".repeat(900), "lock would have more than")]
+    {
+        let node = FakeNode::default();
+        let (mut client, mut holders) = (node.connect(), 0);
+        let refused = loop {
+            match client.eval(SHARE, &format!("0 {} {} {start}", holders + 1, holders + 250)).await {
+                taken if taken == ":250" => holders += 250,
+                refused => break refused,
+            }
+        };
+        assert!(refused.contains(refusal) && holders >= 1_500, "{holders}: {refused}");
+
+        assert_eq!(client.eval(UNSHARE, &format!("0 7 {start}")).await, format!(":{}", holders - 1));
+        assert_eq!(client.eval(END_ALL, &format!("0 {start}")).await, ":1");
+        assert!(node.fixture().keys.is_empty());
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,7 +1,8 @@
 //! What clients ask of keys and sessions.
 
 use super::{
-    SMALL_TRANSACTION_SIZE_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_SIZE_MAX, VALUE_BYTES_MAX, ValueTag,
+    LARGE_TRANSACTION_PUTS_MAX, LARGE_TRANSACTION_SIZE_MAX, SMALL_TRANSACTION_SIZE_MAX,
+    TRANSACTION_BYTES_MAX, TRANSACTION_SIZE_MAX, VALUE_BYTES_MAX, ValueTag,
 };
 use crate::records::feature_level::FeatureLevel;
 use crate::records::key::tree::TreeRequest;
@@ -115,16 +116,22 @@ impl Transaction {
 
     /// Whether it is larger than a cluster at this feature level accepts.
     pub fn is_too_large(&self, level: FeatureLevel) -> bool {
+        let puts = || self.operations().filter(|operation| matches!(operation, KeyOperation::Put(_))).count();
         let size_max = if level < FeatureLevel::LASTING_KEYS {
             SMALL_TRANSACTION_SIZE_MAX
-        } else {
+        } else if level < FeatureLevel::LARGE_RELEASES || puts() > LARGE_TRANSACTION_PUTS_MAX {
             TRANSACTION_SIZE_MAX
+        } else {
+            LARGE_TRANSACTION_SIZE_MAX
         };
         self.size() > size_max || self.value_bytes() > TRANSACTION_BYTES_MAX
     }
 
     /// The feature level at which every member accepts it.
     pub(crate) fn feature_level(&self) -> FeatureLevel {
+        if self.size() > TRANSACTION_SIZE_MAX {
+            return FeatureLevel::LARGE_RELEASES;
+        }
         let is_newest = |value: &KeyValue| {
             ValueTag::of(value).has(ValueTag::EXEMPT) || value.as_bytes().len() > VALUE_BYTES_MAX
         };
@@ -300,7 +307,7 @@ pub enum KeyLife {
     /// The key keeps the end that it has. A new key lives as with [`KeyLife::Longest`].
     Kept,
     /// Without end where the policy allows that, and otherwise for the policy's longest lifetime. A value tagged as
-    /// [state](super::ValueTag::STATE) may use half of the limit on keys without an end, which leaves room for those that must not end.
+    /// [state](super::ValueTag::STATE) may use half of the limit on keys without an end. Only stored logs and nodes of 0.4.0 have it.
     Longest,
     /// Without end; refused unless the policy allows that.
     Endless,

@@ -19,7 +19,7 @@ impl ValueTag {
     pub const COUNTER: Self = Self(1);
     /// Nothing but `INCR` has written the counter, so it may serve as a fencing token.
     pub const ONLY_GROWS: Self = Self(1 << 1);
-    /// The client gave the key no TTL. It may have got one from the policy.
+    /// The client gave the key no TTL. A node of 0.4.0 may have given it one.
     pub const WITHOUT_TTL: Self = Self(1 << 2);
     /// The list holds the members of a set.
     pub const SET: Self = Self(1 << 3);
@@ -37,6 +37,9 @@ impl ValueTag {
     /// The put takes no lock, so closures and limits let it through. It wakes the waiters at a release, or extends a key with
     /// another value.
     pub const EXEMPT: Self = Self(1 << 7);
+    /// With [`Self::WITHOUT_TTL`]: `SET` or the like has made the string, so it may be a lock. Only a key that was set with a TTL has
+    /// nodes, so this shares the bit of the last one.
+    pub const MAY_BE_LOCK: Self = Self(1 << 63);
     pub const NODES: Self = Self(((1 << NODE_BITS) - 1) << FLAG_BITS);
 
     pub fn of(value: &KeyValue) -> Self {

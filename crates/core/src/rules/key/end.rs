@@ -35,6 +35,7 @@ impl View<'_> {
                 self.end_after(0, Ttl::from_ms(1_000))?
             }
             (KeyLife::Endless, _) if self.allows_no_end(put, endless, max) => KeyEnd::Never,
+            (KeyLife::Endless, _) if self.wakes_waiters(put) => KeyEnd::Never,
             (KeyLife::Endless, _) if max == 0 || self.policy().key_hold_ms_max != 0 => {
                 return Err(KeyRefusal::Endless);
             }
@@ -55,6 +56,13 @@ impl View<'_> {
         let has_room = is_counted || *endless < max;
         *endless += u64::from(has_room && !is_counted);
         has_room
+    }
+
+    /// Whether the put is the list with which a release wakes its waiters. No limit may refuse a release.
+    fn wakes_waiters(&self, put: &Put) -> bool {
+        self.feature_level() >= FeatureLevel::LARGE_RELEASES
+            && put.value.form().is_signal()
+            && ValueTag::of(&put.value).has(ValueTag::EXEMPT)
     }
 
     fn end_after(&self, held_ms: u64, ttl: Ttl) -> Result<KeyEnd, KeyRefusal> {

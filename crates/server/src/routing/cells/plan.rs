@@ -69,7 +69,7 @@ impl CellPlan {
     fn read(route: &str, parts: &Parts, body: &[u8]) -> Option<Self> {
         let json = || kunci_api::wire::parse::<Value>(body).ok();
         let segment = || decode("path", parts.uri.path().split('/').nth(2)?).ok();
-        let owner = |name: &str| ResourceName::parse(name).ok().map(Self::Owner);
+        let owner = |name: &str| ResourceName::parse_listed(name).ok().map(Self::Owner);
         let query = |name| parameter(parts.uri.query(), name);
         let is_read = parts.method.is_safe();
         Some(match route {

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 pub(super) const PATH: &str = "/link/keys";
 const URI: &str = "http://leader/link/keys";
 /// The size limit of a request: more than the names and values of the largest transaction.
-pub(super) const REQUEST_BYTES_MAX: usize = 2 << 20;
+pub(super) const REQUEST_BYTES_MAX: usize = 8 << 20;
 /// The size limit of a response: more than the operations of a transaction can return.
 pub(super) const ANSWER_BYTES_MAX: usize = 64 << 20;
 

@@ -1,9 +1,11 @@
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 import org.junit.jupiter.api.BeforeAll;
@@ -13,6 +15,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
+import org.springframework.data.redis.core.RedisTemplate;
 import org.springframework.integration.redis.util.RedisLockRegistry;
 import org.springframework.integration.redis.util.RedisLockRegistry.RedisLockType;
 import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
@@ -27,6 +30,18 @@ class SpringLocks {
   @Timeout(90)
   static void connect() {
     factories = Lettuce.CLIENTS;
+  }
+
+  @Test
+  void theDefaultTemplateLocksItsSerializedKey() {
+    var template = new RedisTemplate<String, String>();
+    template.setConnectionFactory(factories.get(0));
+    template.afterPropertiesSet();
+    String key = "lock:order:" + UUID.randomUUID();
+    assertTrue(template.opsForValue().setIfAbsent(key, "first"));
+    assertFalse(template.opsForValue().setIfAbsent(key, "second"));
+    assertEquals(-1L, template.getExpire(key));
+    assertTrue(template.delete(key));
   }
 
   abstract static class Kind extends LockChecks {

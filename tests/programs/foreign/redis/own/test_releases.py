@@ -10,8 +10,8 @@ KINDS = ["plain", "fair", "fenced", "read", "write"]
 @pytest.mark.parametrize("obstacle", [["close", "--all", "--reason=repair"], ["policy", "leasesMax=1", "stateBytesMax=1"]])
 def test_the_longest_names_are_released_where_nothing_can_be_acquired(stack, obstacle):
     cluster = formed(stack, TEST)
-    actor, locks = Actor(cluster, "redisson"), [f"{kind:x<256} {kind}" for kind in KINDS]
-    assert "at most 256" in actor.ask(f"0 try {'x' * 257}")
+    actor, locks = Actor(cluster, "redisson"), [f"{kind:x<1024} {kind}" for kind in KINDS]
+    assert "at most 1024" in actor.ask(f"0 try {'x' * 1025}")
     assert [actor.ask(f"0 try {lock}") for lock in locks] == ["true"] * len(locks)
     cluster.nodes[0].command(*obstacle)
     assert actor.ask(f"0 renew {locks[KINDS.index('read')]}") == "true"

@@ -8,8 +8,8 @@ use kunci_core::command::{
     Provenance, RequestIdFrom, SetPolicy,
 };
 use kunci_core::key::{
-    Compare, Compared, KeyLife, KeyOperation, KeyOrder, KeyRange, KeyRequest, KeySelection, Put, Relation,
-    TRANSACTION_SIZE_MAX, Transaction, ValueTag,
+    Compare, Compared, KeyLife, KeyOperation, KeyOrder, KeyRange, KeyRequest, KeySelection,
+    LARGE_TRANSACTION_SIZE_MAX, Put, Relation, TRANSACTION_SIZE_MAX, Transaction, ValueTag,
 };
 use kunci_types::{
     Attempt, Caller, CallerName, ClosureId, ClusterPolicy, ClusterTime, KeyValue, LeaseId, LockDelay,
@@ -148,7 +148,8 @@ impl EntryDraw<'_> {
         let (then, otherwise) =
             (self.several(&[1, 1, 2, 3, 4], Self::operation), self.several(&[0, 1, 2], Self::operation));
         if self.below(64) == 63 {
-            let count = TRANSACTION_SIZE_MAX - then.len() - otherwise.len() + self.below(2);
+            let size = if self.below(8) == 7 { LARGE_TRANSACTION_SIZE_MAX } else { TRANSACTION_SIZE_MAX };
+            let count = size - then.len() - otherwise.len() + self.below(2);
             compares = vec![self.compare(); count];
         }
         Transaction { owner: Owner::from_log(self.pick(&["redis:1", "etcd:2"])), compares, then, otherwise }
@@ -234,7 +235,13 @@ impl EntryDraw<'_> {
             ValueForm::Hash,
             ValueForm::List,
         ]);
-        let tag = self.pick(&[ValueTag::NONE, ValueTag::NONE, ValueTag::STATE, ValueTag::COUNTER]);
+        let tag = self.pick(&[
+            ValueTag::NONE,
+            ValueTag::NONE,
+            ValueTag::STATE,
+            ValueTag::COUNTER,
+            ValueTag::EXEMPT,
+        ]);
         tag.on(KeyValue::from_log(form, self.pick(&[&b""[..], b"v", b"w", b"\xff\0"])))
     }
 }

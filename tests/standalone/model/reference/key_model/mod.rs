@@ -139,7 +139,7 @@ impl KeyModel {
         match command {
             Command::Acquire(acquire) => {
                 if self.obstacle(acquire.locks.first()).is_none() {
-                    if self.has_room(acquire.locks.first(), &[]) {
+                    if self.has_room(acquire.locks.first(), &[], &[]) {
                         self.grant(acquire);
                     }
                 } else if let Wait::UpToMs(ms) = acquire.wait {
@@ -245,9 +245,10 @@ impl KeyModel {
         all.into_iter().find(|(applies, _)| *applies).map(|(_, word)| word)
     }
 
-    /// Keys count as leases. Those that the same transaction has deleted still count.
-    fn has_room(&self, name: &ResourceName, deleted: &[ResourceName]) -> bool {
-        let names: BTreeSet<_> = self.names.keys().chain(deleted).collect();
+    /// Keys count as leases. Those that the same transaction has deleted still count, and its new exempt ones don't yet.
+    fn has_room(&self, name: &ResourceName, deleted: &[ResourceName], exempt: &[ResourceName]) -> bool {
+        let names: BTreeSet<_> =
+            self.names.keys().filter(|own| !exempt.contains(own)).chain(deleted).collect();
         let beside = names.iter().filter(|other| other.namespace_str() == name.namespace_str());
         names.contains(name) || (beside.count() as u64) < self.policy.leases_per_namespace_max
     }

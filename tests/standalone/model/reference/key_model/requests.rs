@@ -5,7 +5,7 @@ use super::{KeyModel, NaiveEnd, NaiveKey, NaiveReply, NaiveSession, NaiveTimer};
 use kunci_core::command::AskKeys;
 use kunci_core::key::{
     Compare, Compared, KeyLife, KeyOperation, KeyOrder, KeyRange, KeyReply, KeyRequest, KeySelection,
-    OperationResult, Put, Relation, SessionView, TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome,
+    LARGE_TRANSACTION_SIZE_MAX, OperationResult, Put, Relation, SessionView, Transaction, TransactionOutcome,
     ValueTag,
 };
 use kunci_types::{CallerName, EventName, KeyValue, Owner, ResourceName, SessionId, Ttl};
@@ -18,6 +18,8 @@ struct NaiveBranch<'a> {
     owner: &'a Owner,
     put: Vec<ResourceName>,
     deleted: Vec<ResourceName>,
+    /// The keys that it has created past closures and limits.
+    exempt: Vec<ResourceName>,
     /// The keys without an end before the branch, and those that it has added. Room that it frees is for later transactions.
     endless: BTreeSet<ResourceName>,
     faults: Vec<String>,
@@ -119,14 +121,16 @@ impl KeyModel {
 
     fn transact(&mut self, transaction: &Transaction, caller: Option<&CallerName>) -> NaiveReply {
         let Transaction { owner, compares, then, otherwise } = transaction;
-        if compares.len() + then.len() + otherwise.len() > TRANSACTION_SIZE_MAX {
+        // No drawn transaction has so many puts that the smaller limit applies.
+        if compares.len() + then.len() + otherwise.len() > LARGE_TRANSACTION_SIZE_MAX {
             return fault("TooLarge");
         }
         let succeeded = compares.iter().all(|compare| self.holds(compare));
-        let (put, deleted, faults) = Default::default();
+        let (put, deleted, exempt, faults) = Default::default();
         let endless = self.names.values().filter(|key| matches!(key.end, NaiveEnd::Never));
         let endless = endless.map(|key| key.name.clone()).collect();
-        let mut branch = NaiveBranch { model: self.clone(), caller, owner, put, deleted, endless, faults };
+        let mut branch =
+            NaiveBranch { model: self.clone(), caller, owner, put, deleted, exempt, endless, faults };
         let operations = if succeeded { then } else { otherwise };
         let results = operations.iter().map(|operation| branch.operate(operation)).collect();
         if !branch.faults.is_empty() {
@@ -220,8 +224,14 @@ impl NaiveBranch<'_> {
         self.put.push(name.clone());
         let before = self.model.names.get(name).cloned();
         if before.is_none() {
-            self.faults.extend(self.model.obstacle(name).map(|by| format!("Blocked {name} {by}")));
-            let is_full = !self.model.has_room(name, &self.deleted);
+            let is_exempt = ValueTag::of(value).has(ValueTag::EXEMPT);
+            let is_awaited = self.model.waiters.iter().any(|(acquire, _)| acquire.locks.first() == name);
+            let is_free =
+                self.deleted.contains(name) || !(is_awaited || self.model.delays.contains_key(name));
+            let obstacle = self.model.obstacle(name).filter(|_| !(is_exempt && is_free));
+            self.faults.extend(obstacle.map(|by| format!("Blocked {name} {by}")));
+            let is_full = !is_exempt && !self.model.has_room(name, &self.deleted, &self.exempt);
+            self.exempt.extend(is_exempt.then(|| name.clone()));
             self.faults.extend(is_full.then(|| "OverLimit LeasesOfNamespace".to_owned()));
         }
         let end = self.end(name, value, *life, before.as_ref()).unwrap_or_else(|word| {
@@ -281,6 +291,11 @@ impl NaiveBranch<'_> {
             (KeyLife::Kept, Some(key)) => Ok(key.end),
             _ if is_endless_allowed => {
                 self.endless.insert(name.clone());
+                Ok(NaiveEnd::Never)
+            }
+            (KeyLife::Endless, _)
+                if value.form().is_signal() && ValueTag::of(value).has(ValueTag::EXEMPT) =>
+            {
                 Ok(NaiveEnd::Never)
             }
             (KeyLife::Endless, _) => Err(if max == 0 { "Endless" } else { "TooManyEndless" }),

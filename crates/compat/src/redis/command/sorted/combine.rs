@@ -52,7 +52,7 @@ pub(in crate::redis::command) fn store(
     draft.put_or_delete(
         &name,
         RedisType::SortedSet.of_parts(&parts)?,
-        (length > 0).then_some(KeyLife::Longest),
+        (length > 0).then_some(KeyLife::Endless),
     )?;
     Ok(RedisAnswer::number(length))
 }
