@@ -320,6 +320,21 @@ fn without_memory_nothing_is_kept_or_written() {
     }
 }
 
+/// A script's first write decides whether Redis checks its memory, and that write differs for the stored token.
+#[test]
+fn without_memory_the_stored_token_writes_nothing_either() {
+    by_both(|writer| {
+        writer.admit("kunci:fence:{r}", "5").unwrap();
+        writer.plain::<()>(&["CONFIG", "SET", "maxmemory", "1"]).unwrap();
+        for command in [["SET", "v"], ["RPUSH", "v"]] {
+            let refused = writer.write::<redis::Value>("kunci:fence:{r}", "{r}", "5", &command).unwrap_err();
+            assert_eq!(refused.code(), Some("OOM"), "{:?}: {refused}", writer.by);
+        }
+        writer.plain::<()>(&["CONFIG", "SET", "maxmemory", "0"]).unwrap();
+        assert_eq!(writer.plain::<i64>(&["DBSIZE"]).unwrap(), 1);
+    });
+}
+
 /// S9 under load: eight writers with interleaved tokens, each of which appends its token. What is admitted lands in
 /// order.
 #[test]

@@ -76,6 +76,9 @@ local function admit(fence_key, found)
         return { err = text .. ' found=' .. found .. ' kept=' .. kept }
     end
     if kept == found then
+        -- Changes nothing, but fails with OOM at maxmemory. Redis checks that only at the first write of a script, and
+        -- lets PERSIST pass.
+        redis.call('SET', fence_key, found, 'NX')
         redis.call('PERSIST', fence_key)
     else
         redis.call('SET', fence_key, found)
