@@ -1,7 +1,9 @@
 //! Tests whether an object store honours conditional writes, which a fenced object relies on.
 //!
-//! The test touches only the object that it is given.
+//! The test touches only the object that it is given. Other probes may use that object at the same time, so nothing deletes
+//! it, and no two writes have the same content. A version that was replaced then never comes back.
 
+use super::TRIES_MAX;
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode, UpdateVersion};
 
@@ -26,8 +28,11 @@ pub enum Unfit {
     Store(#[source] Error),
 }
 
-/// Tests whether a store honours conditions, on an object that nobody else uses; it is deleted before and after. Call
-/// this once, when a program starts: a store that ignores conditions looks like any other until data is lost.
+/// Tests whether a store honours conditions, on an object that only probes use. Call this once, when a program starts: a
+/// store that ignores conditions looks like any other until data is lost.
+///
+/// Any number of programs may probe with the same object at once. The object has a few bytes, and stays. The test only reads
+/// and writes conditionally, so it needs no more rights than a [`FencedObject`](super::FencedObject).
 ///
 /// The test finds a condition that is always ignored, not one that is ignored only for concurrent requests.
 ///
@@ -41,37 +46,51 @@ pub enum Unfit {
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let store = object_store::memory::InMemory::new();
-/// kunci_fence::object::probe(&store, &"scratch/worker-7".into()).await?;
+/// kunci_fence::object::probe(&store, &"kunci-probe".into()).await?;
 /// # Ok(()) }
 /// ```
 pub async fn probe(store: &dyn ObjectStore, scratch: &Path) -> Result<(), Unfit> {
-    remove(store, scratch).await?;
-    let tried = try_conditions(store, scratch).await;
-    let removed = remove(store, scratch).await;
-    tried.and(removed)
+    let outdated = replaced_version(store, scratch).await?;
+    for (mode, condition) in [(PutMode::Create, "If-None-Match"), (PutMode::Update(outdated), "If-Match")] {
+        if write(store, scratch, mode).await? {
+            return Err(Unfit::Ignores { condition });
+        }
+    }
+    Ok(())
 }
 
-async fn try_conditions(store: &dyn ObjectStore, scratch: &Path) -> Result<(), Unfit> {
-    let create = |text: &'static str| store.put_opts(scratch, text.into(), PutMode::Create.into());
-    let first: UpdateVersion = create("first").await.map_err(unfit)?.into();
-    match create("second").await {
-        Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {}
-        Ok(_) => return Err(Unfit::Ignores { condition: "If-None-Match" }),
-        Err(error) => return Err(unfit(error)),
+/// Creates the object if it is missing, and returns a version that a conditional write has replaced. It doesn't matter
+/// which probe made that write.
+async fn replaced_version(store: &dyn ObjectStore, scratch: &Path) -> Result<UpdateVersion, Unfit> {
+    for _ in 0..TRIES_MAX {
+        write(store, scratch, PutMode::Create).await?;
+        // S3 may refuse a write because another one is under way, which isn't visible yet, and may fail too.
+        let Some(before) = version(store, scratch).await? else { continue };
+        if write(store, scratch, PutMode::Update(before.clone())).await?
+            || version(store, scratch).await?.is_some_and(|after| after != before)
+        {
+            return Ok(before);
+        }
     }
-    let update =
-        |text: &'static str| store.put_opts(scratch, text.into(), PutMode::Update(first.clone()).into());
-    update("third").await.map_err(unfit)?;
-    match update("fourth").await {
-        Err(Error::Precondition { .. }) => Ok(()),
-        Ok(_) => Err(Unfit::Ignores { condition: "If-Match" }),
+    let why = format!("it refused {TRIES_MAX} writes of {scratch} in a row, although their conditions held");
+    Err(Unfit::Store(Error::Generic { store: "probed", source: why.into() }))
+}
+
+/// Writes new random content. Returns false if the store refuses the condition.
+async fn write(store: &dyn ObjectStore, scratch: &Path, mode: PutMode) -> Result<bool, Unfit> {
+    let random = kunci_process::random_u64()
+        .map_err(|error| Unfit::Store(Error::Generic { store: "probed", source: error.into() }))?;
+    match store.put_opts(scratch, format!("kunci-probe {random:016x}\n").into(), mode.into()).await {
+        Ok(_) => Ok(true),
+        Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(false),
         Err(error) => Err(unfit(error)),
     }
 }
 
-async fn remove(store: &dyn ObjectStore, scratch: &Path) -> Result<(), Unfit> {
-    match store.delete(scratch).await {
-        Ok(()) | Err(Error::NotFound { .. }) => Ok(()),
+async fn version(store: &dyn ObjectStore, scratch: &Path) -> Result<Option<UpdateVersion>, Unfit> {
+    match store.get(scratch).await {
+        Ok(found) => Ok(Some(UpdateVersion { e_tag: found.meta.e_tag, version: found.meta.version })),
+        Err(Error::NotFound { .. }) => Ok(None),
         Err(error) => Err(Unfit::Store(error)),
     }
 }

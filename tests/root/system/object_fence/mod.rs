@@ -215,3 +215,47 @@ async fn a_store_that_can_not_write_on_a_condition_is_found_out() {
         }
     }
 }
+
+/// Runs six probes of one object at once.
+async fn probe_together(store: &Arc<dyn ObjectStore>) -> Vec<Result<(), Unfit>> {
+    let mut probes = tokio::task::JoinSet::new();
+    for _ in 0..6 {
+        let store = Arc::clone(store);
+        probes.spawn(async move { probe(&store, &"kunci-probe".into()).await });
+    }
+    probes.join_all().await
+}
+
+#[tokio::test]
+async fn probes_that_run_together_pass_also_under_the_bucket_policy_and_with_lost_answers() {
+    let plain = Faults::default();
+    for faults in [plain, Faults { has_policy: true, ..plain }, Faults { loses_answers_of_puts: 3, ..plain }]
+    {
+        let server = S3Server::start(faults).await;
+        for object in ["missing", "left by earlier probes"] {
+            let results = probe_together(&server.store()).await;
+            assert!(results.iter().all(Result::is_ok), "{faults:?}, {object}: {results:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn each_of_the_probes_that_run_together_finds_an_ignored_condition() {
+    for header in ["if-match", "if-none-match"] {
+        let server = S3Server::start(Faults { ignores: Some(header), ..Faults::default() }).await;
+        for result in probe_together(&server.store()).await {
+            let is_found =
+                matches!(result, Err(Unfit::Ignores { condition }) if condition.eq_ignore_ascii_case(header));
+            assert!(is_found, "{header}: {result:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_store_that_refuses_conditions_which_hold_is_found_out() {
+    for header in ["if-match", "if-none-match"] {
+        let server = S3Server::start(Faults { refuses: Some(header), ..Faults::default() }).await;
+        let refused = probe(&server.store(), &"kunci-probe".into()).await.unwrap_err();
+        assert!(refused.to_string().contains("although their conditions held"), "{header}: {refused}");
+    }
+}

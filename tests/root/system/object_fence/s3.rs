@@ -39,6 +39,10 @@ pub(crate) struct Faults {
     pub(crate) ignores: Option<&'static str>,
     /// This many writes succeed and are answered with 500.
     pub(crate) loses_answers_of_puts: u32,
+    /// Whether the front refuses deletions, and writes without a condition, as the manual's bucket policy does.
+    pub(crate) has_policy: bool,
+    /// A header that makes the front answer 412, whatever the header says.
+    pub(crate) refuses: Option<&'static str>,
 }
 
 struct FaultyS3 {
@@ -128,16 +132,30 @@ async fn pass(
         request.headers_mut().remove(header);
     }
     let is_put = *request.method() == Method::PUT;
+    let has = |header: &str| request.headers().contains_key(header);
+    let is_unconditional = is_put && !has("if-match") && !has("if-none-match");
+    if front.faults.has_policy
+        && (is_unconditional || ![Method::GET, Method::HEAD, Method::PUT].contains(request.method()))
+    {
+        return Ok(empty(StatusCode::FORBIDDEN));
+    }
+    if front.faults.refuses.is_some_and(has) {
+        return Ok(empty(StatusCode::PRECONDITION_FAILED));
+    }
     let answer = front.s3.lock().await.call(request.map(s3s::Body::from)).await?;
     let loses = front.faults.loses_answers_of_puts;
     if is_put && answer.status().is_success() && front.lost.load(Ordering::Relaxed) < loses {
         front.lost.fetch_add(1, Ordering::Relaxed);
         drop(front.late.lock().await);
-        let mut lost = Response::new(s3s::Body::from(String::new()));
-        *lost.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
-        return Ok(lost);
+        return Ok(empty(StatusCode::INTERNAL_SERVER_ERROR));
     }
     Ok(answer)
+}
+
+fn empty(status: StatusCode) -> Response<s3s::Body> {
+    let mut response = Response::new(s3s::Body::from(String::new()));
+    *response.status_mut() = status;
+    response
 }
 
 /// The HTTP client that the rest of this project uses, in place of the one that `object_store` would bring.
