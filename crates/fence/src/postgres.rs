@@ -10,7 +10,7 @@ use kunci_types::{FencingToken, ResourceName};
 pub const SQL: &str = include_str!("postgres/fence.sql");
 
 /// The version of [`SQL`], which `kunci.fence_version()` answers once it is installed.
-pub const VERSION: u32 = 4;
+pub const VERSION: u32 = 5;
 
 /// SQLSTATE: a newer token was admitted before. A retry with the same token can't succeed.
 pub const REJECTED: &str = "KF001";

@@ -1,5 +1,5 @@
 -- The fence of kunci for PostgreSQL: turns away writers whose fencing token is older than one that was admitted.
--- Version 4. Written for PostgreSQL 13 and later, tested with 15.
+-- Version 5. Written for PostgreSQL 13 and later, tested with 15.
 --
 -- Install it, or install it again, with any client, as the role that shall own it: it is one transaction, it changes
 -- nothing that is there already, and it refuses to take the place of a newer version. How it is used, and what it
@@ -13,7 +13,11 @@
 --   KF005  the resource that was admitted or set isn't the one that this table is bound to.
 --   KF006  the fence can't be installed or changed like this.
 -- Retriable are PostgreSQL's own 40001 (REPEATABLE READ and SERIALIZABLE: another token came in between) and 40P01.
--- The retry then gets KF001, or goes through.
+-- The retry then gets KF001, or goes through. After 55P03, the transaction that the error names has to end first.
+--
+-- Under SERIALIZABLE, a read takes a predicate lock on a page or on the whole table, and so conflicts with the writes of
+-- other resources. So admitting a token reads neither kunci.fence nor kunci.fence_session there. It finds their rows with
+-- INSERT ... ON CONFLICT, which takes no such lock.
 BEGIN;
 SET LOCAL search_path = pg_catalog, pg_temp;
 SET LOCAL client_min_messages = warning;
@@ -34,8 +38,8 @@ BEGIN
       USING ERRCODE = 'KF006', HINT = format('install as its owner: SET ROLE %I', owner);
   ELSIF to_regprocedure('kunci.fence_version()') IS NOT NULL THEN
     EXECUTE 'SELECT kunci.fence_version()' INTO installed;
-    IF installed > 4 THEN
-      RAISE EXCEPTION 'version % of the fence is installed, and this is version 4', installed
+    IF installed > 5 THEN
+      RAISE EXCEPTION 'version % of the fence is installed, and this is version 5', installed
         USING ERRCODE = 'KF006', HINT = 'install with a kunci that is at least as new';
     END IF;
   END IF;
@@ -56,9 +60,9 @@ CREATE TABLE IF NOT EXISTS kunci.fence_floor (
 );
 INSERT INTO kunci.fence_floor (token) VALUES (0) ON CONFLICT DO NOTHING;
 
--- The sessions that have used a resource's kept token. Such a transaction only locks the row of kunci.fence, and a newer
--- token's snapshot can't tell that it has missed a lock. So each also writes a row here: its session's own, lest they
--- wait for each other. These rows also tell kunci.forget when the token was last used.
+-- The transactions that have used a resource's kept token. Such a transaction doesn't change kunci.fence, so a newer
+-- token's snapshot couldn't tell that it has missed one. So each writes a row here. Transactions that overlap take
+-- different rows, numbered from 1, lest they wait for each other. The rows also tell kunci.forget when the token was last used.
 CREATE TABLE IF NOT EXISTS kunci.fence_session (
   resource text COLLATE "C",
   session bigint,
@@ -70,17 +74,25 @@ CREATE TABLE IF NOT EXISTS kunci.fence_session (
     int8range(nullif(session, 0), nullif(session, 0), '[]') WITH &&)
 ) WITH (fillfactor = 50);
 
--- Versions before 3 recorded no uses, so each of their tokens counts as used now. No real session has the number -1.
+-- Versions before 3 recorded no uses, so each of their tokens counts as used now. Versions 3 and 4 numbered their rows by
+-- process. The rows of open transactions stay, so that installing waits for no holder.
 DO $$
 BEGIN
   IF to_regprocedure('kunci.fence_version()') IS NOT NULL THEN
-    INSERT INTO kunci.fence_session (resource, session) SELECT resource, -1 FROM kunci.fence WHERE kunci.fence_version() < 3;
+    INSERT INTO kunci.fence_session (resource, session) SELECT resource, 1 FROM kunci.fence WHERE kunci.fence_version() < 3;
+    WITH numbered_by_process AS (
+      DELETE FROM kunci.fence_session WHERE (resource, session) IN (
+        SELECT resource, session FROM kunci.fence_session WHERE kunci.fence_version() IN (3, 4) FOR UPDATE SKIP LOCKED
+      ) RETURNING resource, used_at
+    )
+    INSERT INTO kunci.fence_session (resource, session, used_at)
+      SELECT resource, 1, max(used_at) FROM numbered_by_process GROUP BY resource;
   END IF;
 END
 $$;
 
 CREATE OR REPLACE FUNCTION kunci.fence_version() RETURNS integer
-LANGUAGE sql IMMUTABLE AS 'SELECT 4';
+LANGUAGE sql IMMUTABLE AS 'SELECT 5';
 
 -- Refuses what no lock is called; never rewrites it. The rules are those of kunci's resource names.
 CREATE OR REPLACE FUNCTION kunci.assert_name(name text) RETURNS void
@@ -106,29 +118,182 @@ BEGIN
 END
 $$;
 
--- Records that this transaction uses the kept token.
-CREATE OR REPLACE FUNCTION kunci.record_session(name text) RETURNS void
+-- Whether this transaction has one snapshot for all its statements.
+CREATE OR REPLACE FUNCTION kunci.has_one_snapshot() RETURNS boolean
+LANGUAGE sql STABLE AS $$
+  SELECT pg_catalog.current_setting('transaction_isolation') OPERATOR(pg_catalog.=) ANY ('{repeatable read,serializable}')
+$$;
+
+-- Writes a row of kunci.fence_session, whether it exists or not. Fails with 40001 if the snapshot misses its last change.
+CREATE OR REPLACE FUNCTION kunci.touch_session(name text, number bigint, OUT place tid)
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-  -- A transaction that this session has prepared keeps the lock and the row. This one then takes a row of its own.
-  INSERT INTO kunci.fence_session (resource, session, used_at)
-    VALUES (name, CASE WHEN pg_try_advisory_xact_lock(7400, -pg_backend_pid()) THEN pg_backend_pid() ELSE -txid_current() END,
-      clock_timestamp())
-    ON CONFLICT (resource, session) DO UPDATE SET used_at = excluded.used_at;
+  INSERT INTO kunci.fence_session (resource, session, used_at) VALUES (name, number, clock_timestamp())
+    ON CONFLICT (resource, session) DO UPDATE SET used_at = excluded.used_at
+    RETURNING ctid INTO place;
+END
+$$;
+
+-- Records that this transaction uses the kept token, in the first row that no overlapping transaction has taken.
+CREATE OR REPLACE FUNCTION kunci.record_session(name text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  number bigint := 0;
+  hint text;
+BEGIN
+  LOOP
+    number := number + 1;
+    CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended(name, 7400 + number));
+    -- Apart from the block below, which costs a subtransaction.
+    IF NOT kunci.has_one_snapshot() THEN
+      PERFORM kunci.touch_session(name, number);
+      RETURN;
+    END IF;
+    BEGIN
+      PERFORM kunci.touch_session(name, number);
+      RETURN;
+    EXCEPTION WHEN serialization_failure THEN
+      -- With a hint, SERIALIZABLE has cancelled the whole transaction. Without, another one has used this row meanwhile.
+      GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
+      IF hint <> '' THEN
+        RAISE;
+      END IF;
+    END;
+  END LOOP;
 END
 $$;
 
 -- Deletes the older token's sessions, and fails with 40001 if one of them has committed since this transaction's snapshot.
 CREATE OR REPLACE FUNCTION kunci.clear_sessions(name text) RETURNS void
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_tidscan = on AS $$
+DECLARE
+  place tid;
 BEGIN
+  IF current_setting('transaction_isolation') = 'serializable' THEN
+    -- One row after the other, until session 0 conflicts with none. Finding a row that this transaction has written by its
+    -- place takes no predicate lock.
+    FOR number IN 1..1000 LOOP
+      INSERT INTO kunci.fence_session (resource, session) VALUES (name, 0) ON CONFLICT DO NOTHING RETURNING ctid INTO place;
+      IF FOUND THEN
+        DELETE FROM kunci.fence_session WHERE ctid = place;
+        RETURN;
+      END IF;
+      place := kunci.touch_session(name, number);
+      DELETE FROM kunci.fence_session WHERE ctid = place;
+    END LOOP;
+  END IF;
   -- Fails for a row that was updated since.
   DELETE FROM kunci.fence_session WHERE resource = name;
-  IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') THEN
+  IF kunci.has_one_snapshot() THEN
     -- Fails for a row that was inserted since: a constraint sees what the snapshot hides.
     INSERT INTO kunci.fence_session (resource, session) VALUES (name, 0) ON CONFLICT DO NOTHING;
     DELETE FROM kunci.fence_session WHERE resource = name;
   END IF;
+END
+$$;
+
+-- The other transactions that hold an advisory lock. Their tokens are those that kunci.compare_and_keep shows in pg_locks.
+-- A prepared transaction has no process. One is silent if it waits for its client and has begun no statement for 5 s. It is
+-- working if it is neither silent nor waits for a lock. What this role may not see is NULL.
+CREATE OR REPLACE FUNCTION kunci.holders(queue bigint)
+RETURNS TABLE (process integer, tokens bigint[], began_at timestamptz, is_silent boolean, is_working boolean)
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+  SELECT pg_stat_clear_snapshot();
+  WITH held AS MATERIALIZED (
+    SELECT pid, virtualtransaction, classid::bigint AS high, objid::bigint AS low, objsubid FROM pg_locks
+    WHERE locktype = 'advisory' AND granted AND pid IS DISTINCT FROM pg_backend_pid()
+      AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
+  )
+  SELECT DISTINCT h.pid,
+    ARRAY(
+      SELECT (t.high - 1800000000) << 31 | t.low FROM held t
+      WHERE t.virtualtransaction = h.virtualtransaction AND t.objsubid = 2 AND t.high - 1800000000 BETWEEN 0 AND 4194303
+      ORDER BY 1),
+    a.xact_start, a.is_silent, NOT a.is_silent AND a.wait_event_type IS DISTINCT FROM 'Lock'
+  FROM held h LEFT JOIN (
+    SELECT *, wait_event_type IS NOT DISTINCT FROM 'Client' AND state_change < clock_timestamp() - interval '5 s' AS is_silent
+    FROM pg_stat_activity WHERE state_change IS NOT NULL
+  ) a USING (pid)
+  WHERE h.objsubid = 1 AND h.high << 32 | h.low = queue
+$$;
+
+-- Ends a session, if this role may. Its transaction is rolled back.
+CREATE OR REPLACE FUNCTION kunci.end_session(process integer) RETURNS boolean
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  PERFORM pg_terminate_backend(process);
+  RETURN true;
+EXCEPTION WHEN insufficient_privilege THEN
+  RETURN false;
+END
+$$;
+
+-- Locks a resource until the transaction ends. This lock alone keeps the order of tokens. It is an advisory one because
+-- those queue: with row locks, transactions of an older token that overlap without end would let a newer one wait for ever.
+--
+-- A holder can stop inside its transaction. So after lock_timeout, or 10 s without one, this ends the silent sessions of older
+-- tokens, or fails and names who is in the way.
+CREATE OR REPLACE FUNCTION kunci.lock_resource(name text, token bigint, is_shared boolean) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  queue bigint := hashtextextended(name, 7400);
+  has_no_timeout boolean := current_setting('lock_timeout') = '0';
+  began_at timestamptz := clock_timestamp();
+  ended integer[] := '{}';
+  holder record;
+BEGIN
+  IF (CASE WHEN is_shared THEN pg_try_advisory_xact_lock_shared(queue) ELSE pg_try_advisory_xact_lock(queue) END) THEN
+    RETURN;
+  END IF;
+  LOOP
+    BEGIN
+      PERFORM set_config('lock_timeout', '10s', true) WHERE has_no_timeout;
+      PERFORM CASE WHEN is_shared THEN pg_advisory_xact_lock_shared(queue) ELSE pg_advisory_xact_lock(queue) END;
+      PERFORM set_config('lock_timeout', '0', true) WHERE has_no_timeout;
+      RETURN;
+    EXCEPTION WHEN lock_not_available THEN
+      NULL;
+    END;
+    FOR holder IN SELECT * FROM kunci.holders(queue) LOOP
+      -- Work will end, but an older token could begin new transactions for ever. The same token may be that of a healthy lease.
+      CONTINUE WHEN has_no_timeout AND ((holder.is_working AND holder.began_at < began_at)
+        OR (token = ANY (holder.tokens) AND clock_timestamp() < began_at + interval '60 s'));
+      IF holder.is_silent AND holder.tokens <> '{}' AND token > ALL (holder.tokens) AND holder.process <> ALL (ended) THEN
+        IF kunci.end_session(holder.process) THEN
+          ended := ended || holder.process;
+          RAISE WARNING 'fencing token % for resource % has ended process %, which had stopped in a transaction with token %',
+            token, quote_literal(name), holder.process, array_to_string(holder.tokens, ', ');
+          CONTINUE;
+        END IF;
+      END IF;
+      RAISE EXCEPTION 'fencing token % for resource % is not admitted: % is still open%', token, quote_literal(name),
+          coalesce('the transaction of process ' || holder.process, 'a prepared transaction'),
+          coalesce(' with token ' || nullif(array_to_string(holder.tokens, ', '), ''), '')
+        USING ERRCODE = 'lock_not_available', HINT = 'retry when it has ended; if its holder has stopped, ' || coalesce(
+          'end it with SELECT pg_terminate_backend(' || holder.process || ')',
+          'find it in pg_prepared_xacts, and commit it or roll it back');
+    END LOOP;
+  END LOOP;
+END
+$$;
+
+-- The token that is kept for a resource, or NULL. Fails with 40001 if the snapshot misses it. The caller has locked the resource.
+CREATE OR REPLACE FUNCTION kunci.kept_token(name text, OUT kept bigint)
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  IF NOT kunci.has_one_snapshot() THEN
+    SELECT token INTO kept FROM kunci.fence WHERE resource = name;
+    RETURN;
+  END IF;
+  BEGIN
+    INSERT INTO kunci.fence AS f (resource, token, raised_at) VALUES (name, 1, '-infinity')
+      ON CONFLICT (resource) DO UPDATE SET token = f.token
+      RETURNING CASE WHEN isfinite(f.raised_at) THEN f.token END INTO kept;
+    -- Undoes the write and its row lock. The variable stays.
+    RAISE SQLSTATE 'KF000';
+  EXCEPTION WHEN SQLSTATE 'KF000' THEN
+    NULL;
+  END;
 END
 $$;
 
@@ -137,52 +302,48 @@ CREATE OR REPLACE FUNCTION kunci.compare_and_keep(resource text, token bigint) R
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 #variable_conflict use_column
 DECLARE
+  name text := compare_and_keep.resource;
+  given bigint := compare_and_keep.token;
   kept bigint;
-  -- Row locks keep the order of writes, but not of arrival: transactions of an older token that overlap without end would
-  -- let a newer one wait for ever. Advisory locks queue. Nothing but the waiting time depends on them.
-  queue bigint := hashtextextended(compare_and_keep.resource, 7400);
 BEGIN
-  PERFORM kunci.assert_name(compare_and_keep.resource);
-  IF compare_and_keep.token NOT BETWEEN 1 AND 9007199254740991 THEN
-    RAISE EXCEPTION 'fencing token % is out of range: expected 1 to 9007199254740991', compare_and_keep.token
-      USING ERRCODE = 'KF003';
+  PERFORM kunci.assert_name(name);
+  IF given NOT BETWEEN 1 AND 9007199254740991 THEN
+    RAISE EXCEPTION 'fencing token % is out of range: expected 1 to 9007199254740991', given USING ERRCODE = 'KF003';
   END IF;
-  -- Each turn reads with a snapshot of its own under READ COMMITTED. A stricter isolation level has one snapshot: what
-  -- others committed since makes the locking statements fail with 40001. Either way a second turn ends the loop,
-  -- unless kunci.forget came in between.
-  LOOP
-    -- Only shows the way. Nothing is decided by it that a newer token could overturn: tokens never go down.
-    SELECT f.token INTO kept FROM kunci.fence f WHERE f.resource = compare_and_keep.resource;
-    IF kept = compare_and_keep.token THEN
-      -- The same holder's transactions go side by side, and together hold off a newer token until they end.
-      PERFORM pg_advisory_xact_lock_shared(queue);
-      SELECT f.token INTO kept FROM kunci.fence f WHERE f.resource = compare_and_keep.resource FOR SHARE;
-      CONTINUE WHEN kept IS DISTINCT FROM compare_and_keep.token;
-      PERFORM kunci.record_session(compare_and_keep.resource);
-      RETURN;
+  -- Shows the token in pg_locks, where those who wait for this transaction can read it.
+  PERFORM pg_try_advisory_xact_lock_shared((1800000000 + (given >> 31))::integer, (given & 2147483647)::integer);
+  BEGIN
+    -- The same holder's transactions go side by side, and together hold off a newer token until they end.
+    PERFORM kunci.lock_resource(name, given, is_shared => true);
+    kept := kunci.kept_token(name);
+    IF kept IS DISTINCT FROM given THEN
+      -- Gives the shared lock back, or two newer tokens would deadlock below.
+      RAISE SQLSTATE 'KF000';
     END IF;
-    IF kept IS NULL THEN
-      SELECT l.token INTO kept FROM kunci.fence_floor l FOR SHARE;
-    END IF;
-    IF kept > compare_and_keep.token THEN
-      RAISE EXCEPTION 'fencing token % for resource % is rejected: % was admitted before',
-          compare_and_keep.token, quote_literal(compare_and_keep.resource), kept
-        USING ERRCODE = 'KF001',
-          DETAIL = json_build_object(
-            'resource', compare_and_keep.resource, 'token', compare_and_keep.token, 'current', kept)::text,
-          HINT = 'the lock has a newer holder: stop, and do not retry with this token';
-    END IF;
+  EXCEPTION WHEN SQLSTATE 'KF000' THEN
+    NULL;
+  END;
+  IF kept IS NULL OR kept < given THEN
     -- Waits for every transaction that was admitted with an older token.
-    PERFORM pg_advisory_xact_lock(queue);
-    -- Fails with 40001 if kunci.forget has deleted the row, and with it the sessions, since the snapshot.
-    PERFORM FROM kunci.fence f WHERE f.resource = compare_and_keep.resource FOR NO KEY UPDATE;
-    INSERT INTO kunci.fence AS f (resource, token, raised_at)
-      VALUES (compare_and_keep.resource, compare_and_keep.token, clock_timestamp())
-      ON CONFLICT (resource) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at
-      WHERE f.token < excluded.token;
-    EXIT WHEN FOUND;
-  END LOOP;
-  PERFORM kunci.clear_sessions(compare_and_keep.resource);
+    PERFORM kunci.lock_resource(name, given, is_shared => false);
+    kept := kunci.kept_token(name);
+  END IF;
+  IF kept = given THEN
+    PERFORM kunci.record_session(name);
+    RETURN;
+  END IF;
+  IF kept IS NULL THEN
+    -- Fails with 40001 if kunci.forget has deleted rows, and with them their sessions, since the snapshot.
+    SELECT l.token INTO kept FROM kunci.fence_floor l FOR SHARE;
+  END IF;
+  IF kept > given THEN
+    RAISE EXCEPTION 'fencing token % for resource % is rejected: % was admitted before', given, quote_literal(name), kept
+      USING ERRCODE = 'KF001', DETAIL = json_build_object('resource', name, 'token', given, 'current', kept)::text,
+        HINT = 'the lock has a newer holder: stop, and do not retry with this token';
+  END IF;
+  INSERT INTO kunci.fence (resource, token, raised_at) VALUES (name, given, clock_timestamp())
+    ON CONFLICT (resource) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at;
+  PERFORM kunci.clear_sessions(name);
 END
 $$;
 
@@ -391,15 +552,21 @@ DECLARE
 BEGIN
   IF idle IS NULL OR idle < '24 hours' THEN
     RAISE EXCEPTION 'a resource can be forgotten after %: expected 24 hours or more', coalesce(idle::text, 'NULL')
-      USING ERRCODE = 'KF006', HINT = 'a lease may be held as long as kunci''s policy allows, by default 24 hours';
+      USING ERRCODE = 'KF006', HINT = 'a holder that has not used its token for this long may be rejected afterwards';
   END IF;
   PERFORM FROM kunci.fence_floor FOR UPDATE;
-  -- An open transaction that uses a resource has locked its row.
   locked := ARRAY(
     SELECT f.resource FROM kunci.fence f
     WHERE f.raised_at < now() - idle
       AND NOT EXISTS (SELECT FROM kunci.fence_session s WHERE s.resource = f.resource AND s.used_at >= now() - idle)
     FOR UPDATE SKIP LOCKED);
+  -- An open transaction that uses a resource has the lock of kunci.lock_resource.
+  locked := ARRAY(
+    SELECT resource FROM unnest(locked) AS resource WHERE NOT EXISTS (
+      SELECT FROM pg_locks l
+      WHERE l.locktype = 'advisory' AND l.objsubid = 1 AND l.classid::bigint << 32 | l.objid::bigint = hashtextextended(resource, 7400)
+        AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
+        AND l.pid IS DISTINCT FROM pg_backend_pid()));
   WITH unused (resource) AS (
     -- Looks again, because a use may have committed between the snapshot above and the lock.
     SELECT unnest(locked) EXCEPT SELECT resource FROM kunci.fence_session WHERE used_at >= now() - idle
@@ -412,7 +579,8 @@ BEGIN
   SELECT coalesce(array_agg(resource), '{}'), max(token) INTO forgotten, largest FROM gone;
   -- Above READ COMMITTED the second look sees nothing new. There this fails with 40001 if a use was missed.
   PERFORM kunci.clear_sessions(resource) FROM unnest(forgotten) AS resource;
-  UPDATE kunci.fence_floor SET token = largest WHERE token < largest;
+  -- Also if the floor stays, so that an older snapshot notices that rows are gone.
+  UPDATE kunci.fence_floor SET token = greatest(token, largest) WHERE largest IS NOT NULL;
   RETURN cardinality(forgotten);
 END
 $$;

@@ -47,7 +47,7 @@ fn check_exits_with_1_until_the_fence_is_installed() {
     assert_eq!(answer["faults"], json!(["the fence isn't installed: kunci fence postgres install"]));
 
     let (code, said, _) = ended(&mut kunci(&database, &["install"]));
-    assert_eq!((code, said.as_str()), (Some(0), "version 4 of the fence is installed in database checked"));
+    assert_eq!((code, said.as_str()), (Some(0), "version 5 of the fence is installed in database checked"));
     let mut session = database.session();
     session.run("CREATE TABLE t (id int); SELECT kunci.protect('t', 'it''s')");
     let (code, answer) = checked(&database);

@@ -5,7 +5,9 @@ mod forget;
 mod load;
 mod order;
 mod rights;
+mod serializable;
 mod snapshots;
+mod stopped;
 mod tables;
 mod upkeep;
 mod ways;
@@ -23,7 +25,9 @@ const LEVELS: [&str; 3] = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
 
 /// A new database without the fence.
 fn empty(name: &str) -> Database {
-    let settings = ["max_prepared_transactions=4", "deadlock_timeout=200ms", "wal_level=logical"];
+    // The fence's own limit for a wait would let a slow machine fail a test.
+    let settings =
+        ["max_prepared_transactions=8", "deadlock_timeout=200ms", "wal_level=logical", "lock_timeout=1h"];
     let server = SERVER.get_or_init(|| Server::start(&settings));
     server.database(name)
 }

@@ -39,13 +39,13 @@ fn many_may_install_at_the_same_time() {
 fn a_newer_version_is_not_replaced() {
     let mut session = fenced("newer_version").session();
     session
-        .run("CREATE OR REPLACE FUNCTION kunci.fence_version() RETURNS integer LANGUAGE sql AS 'SELECT 5'");
+        .run("CREATE OR REPLACE FUNCTION kunci.fence_version() RETURNS integer LANGUAGE sql AS 'SELECT 6'");
 
     let refused = session.refused(SQL);
 
     assert_eq!(
         (refused.code.as_str(), refused.message.as_str()),
-        ("KF006", "version 5 of the fence is installed, and this is version 4")
+        ("KF006", "version 6 of the fence is installed, and this is version 5")
     );
 }
 
