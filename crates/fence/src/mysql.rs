@@ -14,9 +14,9 @@ pub use crate::postgres::{MALFORMED_RESOURCE, MALFORMED_TOKEN, NO_TOKEN, OTHER_R
 pub const SQL: &str = include_str!("mysql/fence.sql");
 
 /// The version of [`SQL`], which it adds to the table `kunci.fence_version`.
-pub const VERSION: u32 = 2;
+pub const VERSION: u32 = 3;
 
-/// SQLSTATE: `kunci.admit` was called outside a transaction, or [`SQL`] would replace a newer version.
+/// SQLSTATE: `kunci.admit` was called outside a transaction, or [`SQL`] refuses a newer version or the server's binary log.
 pub const MISUSED: &str = "KF006";
 
 /// Reads a rejection from an error's SQLSTATE and message. `None` for any other error, such as `40001`, after which a

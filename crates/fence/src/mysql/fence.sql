@@ -1,5 +1,5 @@
 -- The fence of kunci for MySQL and MariaDB: refuses writers whose fencing token is older than one that was admitted.
--- Version 2. How it is used, its errors and its limits: docs/fence-mysql.md of kunci.
+-- Version 3. How it is used, its errors and its limits: docs/fence-mysql.md of kunci.
 --
 -- Run it with a client that knows DELIMITER and stops at the first error. Running it again keeps all tokens and guards.
 -- It has procedures and no functions: a function can't roll back, and creating one needs SUPER if there is a binary log.
@@ -11,6 +11,8 @@ SET SESSION sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', autocommit = 
 DO GET_LOCK('kunci.install', 3600);
 
 CREATE DATABASE IF NOT EXISTS kunci CHARACTER SET utf8mb4 COLLATE utf8mb4_bin;
+-- Filters of replication go by the current database. So a replica gets all of this script, or none of it.
+USE kunci;
 
 -- Each version that was installed here.
 CREATE TABLE IF NOT EXISTS kunci.fence_version (version INT PRIMARY KEY) ENGINE = InnoDB;
@@ -18,14 +20,22 @@ CREATE TABLE IF NOT EXISTS kunci.fence_version (version INT PRIMARY KEY) ENGINE 
 DELIMITER //
 
 -- MySQL has IF only in stored programs.
-DROP PROCEDURE IF EXISTS kunci.refuse_downgrade//
-CREATE PROCEDURE kunci.refuse_downgrade()
-IF EXISTS (SELECT 1 FROM kunci.fence_version WHERE version > 2) THEN
+DROP PROCEDURE IF EXISTS kunci.refuse_unfit_server//
+SET @kunci_logged = NULL /*M! , @kunci_logged = IF(@@log_bin AND @@sql_log_bin, @@last_gtid, NULL) */ //
+CREATE PROCEDURE kunci.refuse_unfit_server()
+IF EXISTS (SELECT 1 FROM kunci.fence_version WHERE version > 3) THEN
   SIGNAL SQLSTATE 'KF006' SET MYSQL_ERRNO = 30006,
-    MESSAGE_TEXT = 'the installed fence is newer than version 2: install with a newer kunci';
+    MESSAGE_TEXT = 'the installed fence is newer than version 3: install with a newer kunci';
+ELSEIF @@GLOBAL.log_bin AND @@GLOBAL.binlog_format = 'STATEMENT' THEN
+  SIGNAL SQLSTATE 'KF006' SET MYSQL_ERRNO = 30006,
+    MESSAGE_TEXT = 'binlog_format is STATEMENT, so guards can stop a replica or a recovery: set it to ROW or MIXED';
+ELSEIF FALSE /*M! OR @kunci_logged = @@last_gtid */ THEN
+  -- Creating this procedure was not logged. kunci.guard relies on the log.
+  SIGNAL SQLSTATE 'KF006' SET MYSQL_ERRNO = 30006,
+    MESSAGE_TEXT = 'the binary log leaves out database kunci: add it to binlog-do-db, or take it out of binlog-ignore-db';
 END IF//
-CALL kunci.refuse_downgrade()//
-DROP PROCEDURE kunci.refuse_downgrade//
+CALL kunci.refuse_unfit_server()//
+DROP PROCEDURE kunci.refuse_unfit_server//
 
 CREATE TABLE IF NOT EXISTS kunci.fence (
   -- Bytes of UTF-8, because collations ignore case, accents or trailing spaces.
@@ -70,6 +80,47 @@ BEGIN
   END IF;
 END//
 
+-- Locks a resource's row without changing it. INSERT IGNORE would take a shared lock, and a SELECT of a missing row a gap
+-- lock. With either, two callers deadlock.
+--
+-- A holder can stop inside its transaction, so this waits 10 s for another token instead of the default 50 s. The locked row
+-- can't tell whose it is. So a connection shows its admitted token by a user lock with the name in `mark`. Only the time of
+-- the wait depends on that.
+DROP PROCEDURE IF EXISTS kunci.lock_resource//
+CREATE PROCEDURE kunci.lock_resource(bytes VARBINARY(256), mark VARCHAR(64) CHARACTER SET ascii)
+BEGIN
+  DECLARE is_shortened BOOLEAN DEFAULT @@SESSION.innodb_lock_wait_timeout = 50 AND IS_USED_LOCK(mark) IS NULL;
+  DECLARE has_timed_out BOOLEAN DEFAULT FALSE;
+  DECLARE message TEXT CHARACTER SET utf8mb4;
+  BEGIN
+    DECLARE CONTINUE HANDLER FOR 1205 SET has_timed_out = TRUE;
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION
+    BEGIN
+      IF is_shortened THEN
+        SET SESSION innodb_lock_wait_timeout = 50;
+      END IF;
+      RESIGNAL;
+    END;
+    IF is_shortened THEN
+      SET SESSION innodb_lock_wait_timeout = 10;
+    END IF;
+    INSERT INTO kunci.fence (resource) VALUES (bytes) ON DUPLICATE KEY UPDATE uses = uses;
+    IF is_shortened THEN
+      SET SESSION innodb_lock_wait_timeout = 50;
+      -- The same token has come first after all.
+      IF has_timed_out AND IS_USED_LOCK(mark) IS NOT NULL AND NOT @@GLOBAL.innodb_rollback_on_timeout THEN
+        SET has_timed_out = FALSE;
+        INSERT INTO kunci.fence (resource) VALUES (bytes) ON DUPLICATE KEY UPDATE uses = uses;
+      END IF;
+    END IF;
+  END;
+  IF has_timed_out THEN
+    CALL kunci.describe_error(message,
+      'Lock wait timeout: retry, or KILL the holder with an open transaction (see innodb_trx) of', bytes);
+    SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1205, MESSAGE_TEXT = message;
+  END IF;
+END//
+
 -- To be called first in a transaction. What follows sees all that older tokens wrote, and none of them writes afterwards.
 -- Both arguments are LONGTEXT, because a narrower type would cut a name or round a token.
 DROP PROCEDURE IF EXISTS kunci.admit//
@@ -79,6 +130,7 @@ BEGIN
   DECLARE bytes VARBINARY(256);
   DECLARE kept, latest_uses, visible_uses BIGINT UNSIGNED;
   DECLARE error_number INT;
+  DECLARE mark VARCHAR(64) CHARACTER SET ascii;
   SET @kunci_resource = NULL, @kunci_token = NULL;
   BEGIN
     -- MySQL has no @@in_transaction. But outside a transaction, a savepoint is gone at once.
@@ -104,10 +156,8 @@ BEGIN
       RESIGNAL;
     END;
     CALL kunci.check_arguments(name, given);
-    SET bytes = CAST(name AS BINARY);
-    -- Locks the row without changing it. INSERT IGNORE would take a shared lock, and a SELECT of a missing row a gap
-    -- lock. With either, two callers deadlock.
-    INSERT INTO kunci.fence (resource) VALUES (bytes) ON DUPLICATE KEY UPDATE uses = uses;
+    SET bytes = CAST(name AS BINARY), mark = CONCAT('kunci.', CRC32(bytes), '.', given);
+    CALL kunci.lock_resource(bytes, mark);
     SELECT token, uses INTO kept, latest_uses FROM kunci.fence WHERE resource = bytes FOR UPDATE;
     CALL kunci.reject_older(name, given, kept);
     -- A locking read sees the latest row, and a plain one the snapshot. If there is no snapshot yet, it is taken here,
@@ -118,6 +168,12 @@ BEGIN
         MESSAGE_TEXT = 'the snapshot misses a transaction of this resource: retry, and call kunci.admit before any read';
     END IF;
     UPDATE kunci.fence SET token = given, admitted_by = CONNECTION_ID(), uses = uses + 1 WHERE resource = bytes;
+    -- A token of several resources keeps the mark of the first, because its other transactions wait there.
+    IF NOT (CAST(SUBSTRING_INDEX(@kunci_mark, '.', -1) AS SIGNED) <=> CAST(given AS SIGNED)) THEN
+      DO RELEASE_LOCK(COALESCE(@kunci_mark, mark));
+      SET @kunci_mark = IF(GET_LOCK(mark, 0), mark, NULL);
+    END IF;
+    SET @kunci_uses = latest_uses + 1 /*M! , @kunci_logged = IF(@@log_bin AND @@sql_log_bin, @@last_gtid, NULL) */;
     SET @kunci_resource = bytes, @kunci_token = CAST(given AS SIGNED);
   END;
 END//
@@ -132,17 +188,26 @@ SQL SECURITY DEFINER
 BEGIN
   DECLARE bytes VARBINARY(256) DEFAULT @kunci_resource;
   DECLARE given BIGINT DEFAULT @kunci_token;
-  DECLARE kept, latest_connection BIGINT UNSIGNED;
+  DECLARE kept, latest_connection, latest_uses BIGINT UNSIGNED;
   DECLARE message TEXT CHARACTER SET utf8mb4;
+  -- Never runs. But with UUID() in a trigger, binlog_format MIXED logs the written rows instead of the statement. So a
+  -- replica or a recovery, which may lack the tokens, runs no guard.
+  IF FALSE THEN
+    DO UUID();
+  END IF;
   IF given IS NOT NULL THEN
     IF NOT (bytes <=> CAST(name AS BINARY)) THEN
       CALL kunci.describe_error(message, 'another resource was admitted last: call kunci.admit for', name);
       SIGNAL SQLSTATE 'KF005' SET MYSQL_ERRNO = 30005, MESSAGE_TEXT = message;
     END IF;
-    SELECT token, admitted_by INTO kept, latest_connection FROM kunci.fence WHERE resource = bytes FOR UPDATE;
+    SELECT token, admitted_by, uses INTO kept, latest_connection, latest_uses FROM kunci.fence WHERE resource = bytes FOR UPDATE;
   END IF;
   IF given = kept AND latest_connection = CONNECTION_ID() THEN
-    UPDATE kunci.fence SET uses = uses + 1 WHERE resource = bytes;
+    -- If a statement changes this row and none of its own table, `mariadb-binlog --database` prints invalid SQL. So there the
+    -- use isn't counted twice: kunci.admit has counted it, unless a rollback has undone that, or a commit was logged since.
+    IF TRUE /*M! AND NOT (latest_uses <=> @kunci_uses AND @kunci_logged <=> @@last_gtid) */ THEN
+      UPDATE kunci.fence SET uses = uses + 1 WHERE resource = bytes;
+    END IF;
   ELSE
     CALL kunci.reject_older(name, given, kept);
     CALL kunci.describe_error(message, 'no fencing token: call kunci.admit for', name);
@@ -152,7 +217,17 @@ END//
 
 DELIMITER ;
 
--- Each table whose triggers call kunci.guard, and a way past them if there is one.
+-- What is wrong with the fence itself. A dump without --routines has this view, but not the procedures.
+CREATE OR REPLACE SQL SECURITY INVOKER VIEW kunci.faults AS
+  SELECT 'procedures of the fence are missing, as after a dump without --routines: install the fence again' AS fault
+  FROM (
+    SELECT COUNT(*) AS found FROM information_schema.routines
+    WHERE routine_schema = 'kunci'
+      AND routine_name IN ('admit', 'check_arguments', 'describe_error', 'guard', 'lock_resource', 'reject_older')
+  ) r
+  WHERE r.found < 6;
+
+-- Each table whose triggers call kunci.guard, and a way past them or another fault if there is one.
 CREATE OR REPLACE SQL SECURITY INVOKER VIEW kunci.protected AS
   SELECT t.table_schema AS table_schema, t.table_name AS table_name,
     CASE
@@ -163,6 +238,7 @@ CREATE OR REPLACE SQL SECURITY INVOKER VIEW kunci.protected AS
         WHERE CAST(r.constraint_schema AS BINARY) = g.in_schema AND CAST(r.table_name AS BINARY) = g.on_table
           AND (r.update_rule IN ('CASCADE', 'SET NULL') OR r.delete_rule IN ('CASCADE', 'SET NULL'))
       ) THEN 'a foreign key changes it without running triggers'
+      ELSE (SELECT fault FROM kunci.faults)
     END AS fault
   FROM (
     SELECT CAST(event_object_schema AS BINARY) AS in_schema, CAST(event_object_table AS BINARY) AS on_table,
@@ -173,5 +249,5 @@ CREATE OR REPLACE SQL SECURITY INVOKER VIEW kunci.protected AS
   ) g
   JOIN information_schema.tables t ON CAST(t.table_schema AS BINARY) = g.in_schema AND CAST(t.table_name AS BINARY) = g.on_table;
 
-REPLACE INTO kunci.fence_version VALUES (2);
+REPLACE INTO kunci.fence_version VALUES (3);
 DO RELEASE_LOCK('kunci.install');

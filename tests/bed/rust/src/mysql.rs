@@ -1,6 +1,6 @@
-//! A real MariaDB or MySQL server for tests, which listens only on a Unix socket in a temporary directory.
+//! A real MariaDB or MySQL server for tests, which listens on a Unix socket in a temporary directory.
 //!
-//! It is Debian's MariaDB, unless `KUNCI_MYSQL_BIN` names a directory with MySQL's `mysqld` and `mysql`.
+//! It is Debian's MariaDB, unless `KUNCI_MYSQL_BIN` names a directory with MySQL's server and client programs.
 
 mod connection;
 
@@ -30,6 +30,11 @@ fn mysql_programs() -> Option<PathBuf> {
 impl Mysqld {
     /// Starts one, and waits until it answers.
     pub fn start() -> Self {
+        Self::start_with(&[])
+    }
+
+    /// The same with further options of the server, which override the usual ones.
+    pub fn start_with(settings: &[&str]) -> Self {
         let directory = crate::tempdir();
         let home = directory.path().display();
         // A starting server deletes all temporary tables in its `tmpdir`, also those of other servers.
@@ -50,7 +55,7 @@ impl Mysqld {
         keeper.args(["-c", KEEPER]).arg(directory.path()).arg(mysqld).args(options);
         // The server ignores `--user` unless root starts it.
         keeper.args(["--user=root", "--skip-networking", "--loose-mysqlx=0", "--log-bin=binlog"]);
-        keeper.arg(format!("--socket={home}/socket"));
+        keeper.arg(format!("--socket={home}/socket")).args(settings);
         let keeper =
             keeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         let server = Self { keeper, directory };
@@ -74,15 +79,26 @@ impl Mysqld {
         Connection::open(&self.socket(), "root").unwrap()
     }
 
+    pub fn is_mariadb(&self) -> bool {
+        self.root().run("SELECT VERSION()").contains("MariaDB")
+    }
+
+    /// One of this server's client programs, by its names in MariaDB and in MySQL. It connects as `root`.
+    pub fn client(&self, mariadb: &str, mysql: &str) -> Command {
+        let program =
+            mysql_programs().map_or_else(|| PathBuf::from(mariadb), |programs| programs.join(mysql));
+        let mut client = Command::new(program);
+        client.args(["--no-defaults", "--user=root", "--host=localhost", "--protocol=socket", "--socket"]);
+        client.arg(self.socket());
+        client
+    }
+
     /// Runs a script as `root` through the server's own client, which knows `DELIMITER`.
     pub fn run_script(&self, script: &str) {
         let path = self.directory.path().join("script.sql");
         std::fs::write(&path, script).unwrap();
-        let program =
-            mysql_programs().map_or_else(|| PathBuf::from("mariadb"), |programs| programs.join("mysql"));
-        let mut client = Command::new(program);
-        client.args(["--no-defaults", "--user=root", "--host=localhost", "--protocol=socket", "--socket"]);
-        let output = client.arg(self.socket()).stdin(std::fs::File::open(path).unwrap()).output().unwrap();
+        let output =
+            self.client("mariadb", "mysql").stdin(std::fs::File::open(path).unwrap()).output().unwrap();
         assert!(output.status.success(), "{output:?}");
     }
 
@@ -96,7 +112,7 @@ impl Mysqld {
             "--host=localhost",
             "--protocol=socket",
         ]);
-        command.arg("--socket").arg(self.socket());
+        command.arg("--socket").arg(self.socket()).env_remove("KUNCI_ENDPOINTS");
         command.env("PATH", mysql_programs().as_deref().unwrap_or(Path::new("/usr/bin")));
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command

@@ -3,24 +3,28 @@
 use super::SERVER;
 use crate::fencing::page::statements;
 use kunci_fence::mysql::{REJECTED, SQL, VERSION};
-use kunci_harness::console::{is_as_shown, steps};
+use kunci_harness::console::{Step, is_as_shown, steps};
 use kunci_harness::mysql::{Connection, Mysqld};
 use kunci_harness::processes::{Ran, finish, kunci, run};
 use kunci_harness::until;
 
-const INSTALL: [&str; 4] = ["fence", "mariadb", "install", "--json"];
+pub(super) const INSTALL: [&str; 4] = ["fence", "mariadb", "install", "--json"];
+pub(super) const CHECK: [&str; 3] = ["fence", "mysql", "check"];
 
-fn assert_failed(ran: &Ran, code: i32, words: &str) {
+pub(super) fn assert_failed(ran: &Ran, code: i32, words: &str) {
     assert!(ran.code == Some(code) && (ran.stdout.contains(words) || ran.stderr.contains(words)), "{ran:?}");
 }
 
 fn follow_the_page(server: &Mysqld) {
     let page = include_str!("../../../../docs/fence-mysql.md");
-    let [install] = &steps(page)[..] else { panic!("expected one command") };
+    let [install, check] = &steps(page)[..] else { panic!("expected two commands") };
     server.root().run("CREATE USER installer; GRANT ALL ON kunci.* TO installer");
-    let (command, options) = install.command.strip_prefix("kunci ").unwrap().split_once(" -- ").unwrap();
-    let ran = run(server.kunci(&command.split(' ').collect::<Vec<_>>()).args(options.split(' ')));
-    assert!(is_as_shown(&install.shown.join("\n"), &ran.stdout), "{ran:?}");
+    let follow = |step: &Step<'_>| {
+        let (command, options) = step.command.strip_prefix("kunci ").unwrap().split_once(" -- ").unwrap();
+        let ran = run(server.kunci(&command.split(' ').collect::<Vec<_>>()).args(options.split(' ')));
+        assert!(ran.code == Some(0) && is_as_shown(&step.shown.join("\n"), &ran.stdout), "{ran:?}");
+    };
+    follow(install);
     let mut connection = server.root();
     connection.run("CREATE DATABASE shop; USE shop");
     for statement in statements(page) {
@@ -30,6 +34,7 @@ fn follow_the_page(server: &Mysqld) {
         };
         assert!(is_as_shown(&statement.shown.join("\n"), &found), "{statement:?} gives {found}");
     }
+    follow(check);
 }
 
 #[test]
@@ -46,6 +51,7 @@ fn what_the_page_sets_up_works_and_outlasts_every_later_installation() {
     assert_eq!(root.run("SELECT version FROM kunci.fence_version"), VERSION.to_string());
     root.run(&format!("INSERT INTO kunci.fence_version VALUES ({VERSION} + 1)"));
     assert_failed(&run(server.kunci(&INSTALL).arg("--force")), 1, "install with a newer kunci");
+    assert_failed(&run(&mut server.kunci(&CHECK)), 1, "use a newer one");
 
     let mut app = Connection::open(&server.socket(), "billing_app").unwrap();
     assert_eq!(app.refusal("BEGIN; CALL kunci.admit('billing', 33)"), REJECTED);
@@ -53,26 +59,39 @@ fn what_the_page_sets_up_works_and_outlasts_every_later_installation() {
 }
 
 #[test]
-fn version_1_is_upgraded_in_place_with_its_tokens_guards_and_rights() {
+fn earlier_versions_are_upgraded_in_place_with_their_tokens_guards_and_rights() {
     let server = Mysqld::start();
-    server.run_script(include_str!("version_1.sql"));
-    server.root().run(
-        "CREATE DATABASE shop; USE shop; CREATE TABLE t (n int);
-        CREATE TRIGGER t_insert BEFORE INSERT ON t FOR EACH ROW CALL kunci.guard('r');
-        CREATE USER app; GRANT INSERT ON t TO app; GRANT EXECUTE ON kunci.* TO app",
-    );
-    let mut app = Connection::open(&server.socket(), "app").unwrap();
-    let work = "ROLLBACK; BEGIN; CALL kunci.admit('r', 34); INSERT INTO shop.t VALUES (1); COMMIT";
-    let refused = ["BEGIN; CALL kunci.admit('r', 33)", "ROLLBACK; INSERT INTO shop.t VALUES (1)"];
-    app.run(work);
-    assert_eq!(refused.map(|sql| app.query(sql).unwrap_err().number), [Some(1644); 2]);
+    server.root().run("CREATE USER app; GRANT INSERT ON shop.* TO app; GRANT EXECUTE ON kunci.* TO app");
+    let numbers = [Some(30001), Some(30002)];
+    for (version, sql, numbers_before) in [
+        (1, include_str!("version_1.sql"), [Some(1644); 2]),
+        (2, include_str!("version_2.sql"), numbers),
+        (3, include_str!("version_3.sql"), numbers),
+    ] {
+        server.run_script(sql);
+        server.root().run(
+            "CREATE DATABASE shop; USE shop; CREATE TABLE t (n int);
+            CREATE TRIGGER t_insert BEFORE INSERT ON t FOR EACH ROW CALL kunci.guard('r');
+            CREATE TRIGGER t_update BEFORE UPDATE ON t FOR EACH ROW CALL kunci.guard('r');
+            CREATE TRIGGER t_delete BEFORE DELETE ON t FOR EACH ROW CALL kunci.guard('r')",
+        );
+        let mut app = Connection::open(&server.socket(), "app").unwrap();
+        let work = "ROLLBACK; BEGIN; CALL kunci.admit('r', 34); INSERT INTO shop.t VALUES (1); COMMIT";
+        let refused = ["BEGIN; CALL kunci.admit('r', 33)", "ROLLBACK; INSERT INTO shop.t VALUES (1)"];
+        app.run(work);
+        assert_eq!(refused.map(|sql| app.query(sql).unwrap_err().number), numbers_before);
+        if version < VERSION {
+            assert_failed(&run(&mut server.kunci(&CHECK)), 1, &format!("version {version} is installed"));
+        }
 
-    let ran = run(&mut server.kunci(&INSTALL));
+        let ran = run(&mut server.kunci(&INSTALL));
 
-    assert_eq!(ran.code, Some(0), "{ran:?}");
-    assert_eq!(server.root().run("SELECT MAX(version) FROM kunci.fence_version"), VERSION.to_string());
-    assert_eq!(refused.map(|sql| app.query(sql).unwrap_err().number), [Some(30001), Some(30002)]);
-    app.run(work);
+        assert_eq!(ran.code, Some(0), "{ran:?}");
+        assert_eq!(run(&mut server.kunci(&CHECK)).code, Some(0));
+        assert_eq!(refused.map(|sql| app.query(sql).unwrap_err().number), numbers);
+        app.run(work);
+        server.root().run("DROP DATABASE shop; DROP DATABASE kunci");
+    }
 }
 
 #[test]

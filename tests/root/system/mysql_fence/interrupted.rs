@@ -20,10 +20,6 @@ fn ignore_error(connection: &mut Connection, sql: &str) -> (u16, Writes) {
     (number, writes)
 }
 
-fn is_mariadb() -> bool {
-    SERVER.root().run("SELECT VERSION()").contains("MariaDB")
-}
-
 #[test]
 fn after_kill_query_mariadb_refuses_all_writes_and_mysql_those_to_guarded_tables() {
     let shop = Shop::create("killed");
@@ -32,7 +28,7 @@ fn after_kill_query_mariadb_refuses_all_writes_and_mysql_those_to_guarded_tables
     newer.run(&shop.begin(2, ""));
     let pending = blocked_in(older, move |older| ignore_error(older, &shop.begin(1, "")));
     SERVER.root().run(&format!("KILL QUERY {id}"));
-    let writes = if is_mariadb() { READ_ONLY } else { ONLY_THE_GUARD_REFUSES };
+    let writes = if SERVER.is_mariadb() { READ_ONLY } else { ONLY_THE_GUARD_REFUSES };
     assert_eq!(pending.join().unwrap(), (1317, writes));
 }
 
@@ -42,7 +38,7 @@ fn a_time_limit_for_statements_lets_nothing_be_written() {
     let (mut older, mut newer) = (shop.connect(), shop.connect());
     newer.run(&shop.begin(2, ""));
     // MySQL's limit doesn't apply to procedures, so the lock wait timeout ends the call.
-    let (limit, number) = if is_mariadb() {
+    let (limit, number) = if SERVER.is_mariadb() {
         ("SET STATEMENT max_statement_time = 2 FOR", 1969)
     } else {
         ("SET max_execution_time = 100, innodb_lock_wait_timeout = 1;", 1205)

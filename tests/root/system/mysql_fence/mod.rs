@@ -1,6 +1,7 @@
 //! The fence in a real MariaDB or MySQL: each test has a database and a resource of its own in one server.
 
 mod admit;
+mod copies;
 mod guard;
 mod install;
 mod interrupted;
@@ -58,6 +59,8 @@ impl Shop {
 
     fn at(self, level: &str) -> Connection {
         let mut connection = SERVER.root();
+        // The fence shortens the default timeout, which would let a slow machine fail a test.
+        connection.run("SET innodb_lock_wait_timeout = 3600");
         connection.run(&format!("USE {}; SET SESSION TRANSACTION ISOLATION LEVEL {level}", self.0));
         connection
     }

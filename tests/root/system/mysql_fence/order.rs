@@ -6,6 +6,8 @@ use kunci_harness::mysql::Connection;
 use kunci_harness::postgres::{Refused, Rows};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::JoinHandle;
+use std::time::Duration;
+use tokio::time::Instant;
 
 const WRITE: &str = "INSERT INTO guarded (n) VALUES (1)";
 const COUNT: &str = "SELECT count(*) FROM guarded";
@@ -59,6 +61,42 @@ fn a_transaction_that_read_before_admit_sees_the_older_write_or_is_refused() {
             assert_eq!(newer.run(&format!("{}; {COUNT}", shop.admit(2))), written, "{level}");
         }
     }
+}
+
+#[test]
+fn a_write_after_an_admit_that_was_rolled_back_is_not_missed_by_a_snapshot() {
+    let shop = Shop::create("uncounted");
+    let (mut older, mut newer) = (shop.connect(), shop.connect());
+    older.run(&shop.begin(1, "COMMIT"));
+    newer.run("BEGIN; SELECT * FROM bare");
+    older.run(&shop.begin(1, &format!("ROLLBACK; BEGIN; {WRITE}; COMMIT")));
+    assert_eq!(newer.refusal(&shop.admit(2)), RETRY);
+}
+
+#[test]
+fn with_default_settings_a_newer_token_fails_with_the_cause_while_the_same_token_still_waits() {
+    let (shop, other) = (Shop::create("stopped"), Shop("stopped/other"));
+    let [mut stopped, mut same, mut newer] = [(); 3].map(|()| shop.connect());
+    for connection in [&mut same, &mut newer] {
+        connection.run("SET innodb_lock_wait_timeout = DEFAULT");
+    }
+    stopped.run(&other.begin(1, &format!("{}; {WRITE}", shop.admit(1))));
+    let began_at = Instant::now();
+    let same = blocked(same, other.begin(1, "COMMIT"));
+
+    let refused = newer.query(&shop.begin(2, "")).unwrap_err();
+
+    assert!(!same.is_finished(), "the same token has waited first, and so would have failed first");
+    assert_eq!(refused.number, Some(1205));
+    assert!(refused.message.ends_with("open transaction (see innodb_trx) of 'stopped'"), "{refused}");
+    assert_eq!(newer.run("SELECT @@innodb_lock_wait_timeout"), "50");
+    newer.run(&format!("KILL {}", stopped.run("SELECT CONNECTION_ID()")));
+    let result = same.join().unwrap();
+    assert!(result.is_ok() || began_at.elapsed() >= Duration::from_secs(50), "{result:?}");
+    assert_eq!(
+        newer.run(&format!("ROLLBACK; SET innodb_lock_wait_timeout = 3600; {}", shop.begin(2, COUNT))),
+        "0"
+    );
 }
 
 #[test]

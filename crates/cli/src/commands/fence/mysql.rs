@@ -1,5 +1,8 @@
-//! `kunci fence mysql`: prints the SQL fence of `kunci_fence::mysql`, or installs it through the database's own client.
+//! `kunci fence mysql`: prints the SQL fence of `kunci_fence::mysql`, or installs and checks it through the database's own client.
 
+mod check;
+
+use super::cluster::ComparedCluster;
 use super::script::feed;
 use crate::exit::{Exit, Failure};
 use crate::output::{Form, Output};
@@ -12,10 +15,10 @@ use std::process::{self, Command};
 /// What `--help` says after the options.
 const AFTER_HELP: &str = "\
 Exit codes:
-   0  done
-   1  the database or its client refuses
+   0  done; for `check`: nothing is wrong
+   1  the database or its client refuses; for `check`: something is wrong
    2  usage: an argument can't be used as given
-   3  outcome unknown: the connection was lost; run it again
+   3  install only, outcome unknown: the connection was lost; run it again
   69  no server reachable: nothing was changed
 
 The command connects with the program mariadb, or else mysql (Debian: mariadb-client-core). That
@@ -40,23 +43,42 @@ enum MysqlCommand {
     Print,
     /// Install the fence in a server, or update it; guarded tables stay guarded.
     #[command(after_help = AFTER_HELP)]
-    Install {
-        /// Print the result as JSON.
-        #[arg(long)]
-        json: bool,
-        /// Options for the client, such as --host=db1 --user=admin.
-        #[arg(last = true, value_name = "CLIENT_OPTIONS")]
-        options: Vec<String>,
-    },
+    Install(ServerArgs),
+    /// Show the version of the fence in a server, the tables that it guards, and what is wrong.
+    #[command(after_help = AFTER_HELP)]
+    Check(MysqlCheck),
+}
+
+/// Which server.
+#[derive(Debug, Args)]
+struct ServerArgs {
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
+    /// Options for the client, such as --host=db1 --user=admin.
+    #[arg(last = true, value_name = "CLIENT_OPTIONS")]
+    options: Vec<String>,
+}
+
+/// The options of a check.
+#[derive(Debug, Args)]
+struct MysqlCheck {
+    #[command(flatten)]
+    server: ServerArgs,
+    #[command(flatten)]
+    cluster: ComparedCluster,
 }
 
 impl MysqlArgs {
     /// Whether `--json` was given.
     pub(crate) fn form(&self) -> Form {
-        if matches!(self.command, MysqlCommand::Install { json: true, .. }) {
-            Form::Json
-        } else {
-            Form::Human
+        match &self.command {
+            MysqlCommand::Install(args) | MysqlCommand::Check(MysqlCheck { server: args, .. })
+                if args.json =>
+            {
+                Form::Json
+            }
+            MysqlCommand::Print | MysqlCommand::Install(_) | MysqlCommand::Check(_) => Form::Human,
         }
     }
 }
@@ -65,7 +87,8 @@ impl MysqlArgs {
 pub(crate) fn run(args: &MysqlArgs, output: &Output) -> Result<Exit, Failure> {
     match &args.command {
         MysqlCommand::Print => output.line(SQL)?,
-        MysqlCommand::Install { options, .. } => output.answer(&install(options)?, |fenced| {
+        MysqlCommand::Check(args) => return check::run(&args.server.options, &args.cluster, output),
+        MysqlCommand::Install(args) => output.answer(&install(&args.options)?, |fenced| {
             format!(
                 "version {} of the fence is installed in database kunci (server {})",
                 fenced.version, fenced.server
@@ -85,7 +108,7 @@ struct FencedServer {
 fn install(options: &[String]) -> Result<FencedServer, Failure> {
     let ran = run_client(options, &format!("{SQL}\nSELECT CONCAT('{DONE}', VERSION());\n"))?;
     if !ran.status.success() {
-        return Err(failure(String::from_utf8_lossy(&ran.stderr).trim()));
+        return Err(failure(String::from_utf8_lossy(&ran.stderr).trim(), Exit::Unknown));
     }
     let printed = String::from_utf8_lossy(&ran.stdout);
     let server = printed.lines().find_map(|line| line.strip_prefix(DONE)).ok_or_else(|| {
@@ -100,7 +123,7 @@ fn run_client(options: &[String], script: &str) -> Result<process::Output, Failu
         let mut client = Command::new(program);
         // The user's options come first: the client accepts --defaults-file only there.
         client.args(options).args((!has_timeout).then_some("--connect-timeout=10"));
-        client.args(["--batch", "--skip-column-names", "--skip-table", "--skip-vertical"]);
+        client.args(["--batch", "--raw", "--skip-column-names", "--skip-table", "--skip-vertical"]);
         feed(client.args(["--skip-force", "--skip-reconnect"]), script)
     };
     let ran = match run("mariadb") {
@@ -114,14 +137,14 @@ fn run_client(options: &[String], script: &str) -> Result<process::Output, Failu
 }
 
 /// The failure for what the client printed. Its exit code is 1 for every error of a server or a connection.
-fn failure(said: &str) -> Failure {
+fn failure(said: &str, when_cut_off: Exit) -> Failure {
     // MariaDB's client prints the whole failed statement before the error.
     let error = said.rfind("\nERROR ").map_or(said, |at| &said[at + 1..]);
     let number = error.strip_prefix("ERROR ").and_then(|rest| rest.split(' ').next()?.parse::<u16>().ok());
     // These numbers are the client library's own; all others are the server's.
     match number {
         Some(2000..3000) if error.contains(" at line ") => {
-            Failure::new(Exit::Unknown, format!("the connection was lost: {error}; run it again"))
+            Failure::new(when_cut_off, format!("the connection was lost: {error}; run it again"))
         }
         Some(2000..3000) => Failure::new(
             Exit::Unavailable,
