@@ -97,6 +97,8 @@ impl Simulation {
 
     /// Starts the node of a machine that has no process.
     pub fn start(&self, name: &str, founding: Founding) {
+        // The process begins at the thread's wall clock, which stands still while the network is silent.
+        crate::clock::show(self.began());
         let (entering, ending) = (self.clone(), self.clone());
         let (entering_name, ending_name) = (name.to_owned(), name.to_owned());
         self.with_machine(name, |machine| {

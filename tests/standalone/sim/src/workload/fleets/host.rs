@@ -12,8 +12,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// The errors after which a call is repeated at another node.
-const TEMPORARY: [&str; 7] =
-    ["no_leader", "no_quorum", "not_ready", "other_cluster", "outcome_unknown", "overloaded", "storage_low"];
+const TEMPORARY: [&str; 6] =
+    ["no_leader", "no_quorum", "not_ready", "other_cluster", "outcome_unknown", "storage_low"];
 const AGAIN_AFTER: Duration = Duration::from_millis(50);
 /// A standby hears nothing for long, so after this time it asks again, in case its node is cut off.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
@@ -108,6 +108,7 @@ impl JobProcess {
             match timeout(ANSWER_WITHIN, self.send(start)).await {
                 Ok(Some(JobAnswer::Waiting)) => {}
                 Ok(Some(JobAnswer::Elsewhere(_))) => sleep(AGAIN_AFTER / 10).await,
+                Ok(Some(answer)) if is_overloaded(&answer) => sleep(AGAIN_AFTER).await,
                 Ok(Some(answer)) => return Some(answer),
                 Ok(None) if began.elapsed() > patience => break,
                 Ok(None) => sleep(AGAIN_AFTER).await,
@@ -151,6 +152,7 @@ impl JobProcess {
         loop {
             match timeout_at(end, self.send(call)).await {
                 Ok(None | Some(JobAnswer::Elsewhere(_))) => sleep(AGAIN_AFTER).await,
+                Ok(Some(answer)) if is_overloaded(&answer) => sleep(AGAIN_AFTER).await,
                 Ok(Some(answer)) => return answer == JobAnswer::Accepted,
                 Err(_) => return false,
             }
@@ -172,4 +174,9 @@ impl JobProcess {
         };
         Some(answer)
     }
+}
+
+/// A leader that says this is there, so a standby stays, however little is left of its patience with an outage.
+fn is_overloaded(answer: &JobAnswer) -> bool {
+    matches!(answer, JobAnswer::Refused(code) if code == "overloaded")
 }
