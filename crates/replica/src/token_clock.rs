@@ -26,7 +26,7 @@ pub(crate) fn time() -> Result<WallTime, WrongClock> {
 
 /// The revision that the clock has reached.
 pub(crate) fn revision() -> Result<Revision, WrongClock> {
-    time().map(|now| Revision::new(now.as_ms() * 1_000).unwrap_or(Revision::FLOOR_MAX))
+    time().map(|now| revision_at(now).unwrap_or(Revision::FLOOR_MAX))
 }
 
 /// The revision that stands for this time, if the time can be right.

@@ -6,6 +6,7 @@ use crate::cluster::scrape::{Scrape, quantile_ms};
 use crate::output::quoted;
 use crate::text::duration::human;
 use kunci_api::wire::{ClusterBody, VerdictReason, VerdictWarning};
+use kunci_types::ReplicationMode;
 use std::collections::BTreeMap;
 
 /// The longest time without a backup that isn't reported.
@@ -48,35 +49,25 @@ pub(super) fn cut_off(cluster: &ObservedCluster) -> Vec<String> {
 }
 
 pub(super) fn down_in_quorum(cluster: &ObservedCluster) -> Vec<String> {
-    if cluster.status.is_best_effort() {
-        Vec::new()
-    } else {
-        warnings(cluster, Some(VerdictWarning::NodeDown))
-    }
+    in_mode(cluster, ReplicationMode::Quorum, VerdictWarning::NodeDown)
 }
 
 pub(super) fn down_in_priority(cluster: &ObservedCluster) -> Vec<String> {
-    if cluster.status.is_best_effort() {
-        warnings(cluster, Some(VerdictWarning::NodeDown))
-    } else {
-        Vec::new()
-    }
+    in_mode(cluster, ReplicationMode::Priority, VerdictWarning::NodeDown)
 }
 
 pub(super) fn of_quorum(cluster: &ObservedCluster) -> Vec<String> {
-    if cluster.status.is_best_effort() {
-        Vec::new()
-    } else {
-        warnings(cluster, Some(VerdictWarning::Members))
-    }
+    in_mode(cluster, ReplicationMode::Quorum, VerdictWarning::Members)
 }
 
 pub(super) fn of_priority(cluster: &ObservedCluster) -> Vec<String> {
-    if cluster.status.is_best_effort() {
-        warnings(cluster, Some(VerdictWarning::Members))
-    } else {
-        Vec::new()
-    }
+    in_mode(cluster, ReplicationMode::Priority, VerdictWarning::Members)
+}
+
+/// The warnings of one kind, for a condition whose advice fits only one replication mode.
+fn in_mode(cluster: &ObservedCluster, mode: ReplicationMode, kind: VerdictWarning) -> Vec<String> {
+    let fits = cluster.status.is_best_effort() == (mode == ReplicationMode::Priority);
+    if fits { warnings(cluster, Some(kind)) } else { Vec::new() }
 }
 
 pub(super) fn tokens_ending(cluster: &ObservedCluster) -> Vec<String> {

@@ -47,8 +47,7 @@ impl Service {
     }
 }
 
-/// This node's clock as a revision.
+/// This node's clock as a revision. A clock that can't be right bounds nothing, so every revision counts as ahead of it.
 fn own_clock() -> Revision {
-    let micros = u64::try_from(kunci_process::since_1970().as_micros()).ok();
-    micros.and_then(Revision::new).unwrap_or(Revision::MAX)
+    kunci_process::wall_time().and_then(kunci_replica::revision_at).unwrap_or(Revision::ZERO)
 }
