@@ -2,6 +2,7 @@
 
 mod beginning;
 mod check;
+mod claimed;
 mod inputs;
 mod leader_notice;
 mod listening;
@@ -127,7 +128,7 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<A
     match listening::open(settings, certificates, security, audit) {
         Ok(inputs) => {
             kunci_process::spawn(systemd::feed_watchdog());
-            if inputs.awaits_cluster() {
+            if inputs.founding.awaits_cluster(&settings.data) {
                 systemd::tell_awaiting().await;
             }
             let tell_lead =
@@ -148,7 +149,6 @@ pub fn live(inputs: NodeInputs, signals: StopSignals, entered: OnEntered) -> Box
 }
 
 async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered) -> NodeEnd {
-    let awaits_cluster = inputs.awaits_cluster();
     let NodeInputs {
         listener,
         certificates,
@@ -167,13 +167,15 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
     // Certificates may be replaced during the wait for a cluster, too.
     kunci_process::spawn(certificates.clone().keep_up());
     let servers = running.servers.clone();
-    let beginning = Beginning { config: replica, founding, peers, servers: &servers };
-    let begun = if awaits_cluster {
+    let claims = peers.claims();
+    let mut beginning = Beginning { config: replica, founding, peers, servers: &servers };
+    let invited = beginning.listen_first().await;
+    let begun = if beginning.awaits_cluster() {
         running.serve(listener, certificates.clients(), protocols.clone());
         signals.or_else(beginning.wait()).await
     } else {
         // Serve clients only once the replica is open, so that nobody takes this node for one without a cluster.
-        let begun = signals.or_else(beginning.at_once()).await;
+        let begun = signals.or_else(beginning.at_once(invited)).await;
         if let Ok(Ok(_)) = &begun {
             running.serve(listener, certificates.clients(), protocols);
         }
@@ -189,7 +191,7 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
         Err(signal) => return running.stop(None, signal, &mut signals).await,
     };
     kunci_process::spawn(leader_notice::announce(replica.clone(), listen, advertised));
-    kunci_process::spawn(leader_notice::log_changes(replica.clone(), data));
+    kunci_process::spawn(leader_notice::log_changes(replica.clone(), data.clone()));
     entered(&replica);
     tokio::select! {
         biased;
@@ -200,6 +202,10 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
                 ReplicationMode::Priority => "its last changes may be lost",
             };
             error!("this node can't go on: {why}; {kept}, start it again");
+            NodeEnd::Failed
+        }
+        claim = claimed::while_alone(claims, &replica), if founding == Founding::UnlessClaimed => {
+            error!("{}", claimed::two_clusters(claim, &replica, &data));
             NodeEnd::Failed
         }
         why = running.ended() => {

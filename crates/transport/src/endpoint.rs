@@ -3,6 +3,7 @@
 //! With an invitation, a member gives such a node its cluster id and node id.
 
 mod called_node;
+mod claims;
 mod connection_limit;
 mod handshake_error;
 mod handshake_server;
@@ -21,6 +22,7 @@ use crate::peers::Peers;
 use crate::roster::{LocalNode, Roster};
 use crate::tls::{PeerSecurity, TlsError};
 use called_node::{CalledNode, MemberNode};
+pub use claims::{Claim, Claims};
 use connection_limit::ConnectionLimit;
 use handshake_server::HandshakeServer;
 use kunci_process::{Listener, Network};
@@ -28,7 +30,7 @@ use kunci_types::NodeId;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use throttled_log::ThrottledLog;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -37,6 +39,7 @@ pub struct PeerEndpoint {
     listener: Listener,
     network: Network,
     security: PeerSecurity,
+    claims: watch::Sender<Option<Claim>>,
 }
 
 /// A connection whose handshake is over.
@@ -86,7 +89,8 @@ impl PeerEndpoint {
     pub fn new(listener: Listener, security: PeerSecurity) -> Self {
         // Remember resolved names, so that members find each other while DNS is down. A stale address is safe, since the
         // handshake checks who answers.
-        Self { network: listener.network().clone().remembering_names(), listener, security }
+        let network = listener.network().clone().remembering_names();
+        Self { network, listener, security, claims: watch::Sender::new(None) }
     }
 
     /// Where it listens.
@@ -104,6 +108,11 @@ impl PeerEndpoint {
         &self.security
     }
 
+    /// The calls for a member of another cluster that reach this endpoint from now on. All are refused.
+    pub fn claims(&self) -> Claims {
+        Claims(self.claims.subscribe())
+    }
+
     /// Checks that the certificate, if there is one, names `node_id`.
     ///
     /// # Errors
@@ -118,8 +127,8 @@ impl PeerEndpoint {
     pub async fn invitation(&mut self, me: &Member, peers: Option<&Peers>) -> Invited {
         let (invitations, mut invited) = mpsc::channel(1);
         let host = CalledNode::New { member: me.clone(), peers: peers.cloned(), invitations };
-        let handshake_server =
-            HandshakeServer { security: self.security.clone(), host, log: ThrottledLog::default() };
+        let (security, claims) = (self.security.clone(), self.claims.clone());
+        let handshake_server = HandshakeServer { security, host, claims, log: ThrottledLog::default() };
         tokio::select! {
             biased;
             never = handshakes::run(&mut self.listener, Arc::new(handshake_server)) => match never {},
@@ -136,7 +145,7 @@ impl PeerEndpoint {
         member: Member,
         to: mpsc::Sender<Incoming>,
     ) -> EndpointGuard {
-        let Self { mut listener, security, .. } = self;
+        let Self { mut listener, security, claims, .. } = self;
         let closed = CancellationToken::new();
         let (places, cell_places) = (ConnectionLimit::default(), ConnectionLimit::of_cells());
         let host = CalledNode::Node(MemberNode {
@@ -148,7 +157,8 @@ impl PeerEndpoint {
             cell_places,
             closed: closed.clone(),
         });
-        let handshake_server = Arc::new(HandshakeServer { security, host, log: ThrottledLog::default() });
+        let handshake_server =
+            Arc::new(HandshakeServer { security, host, claims, log: ThrottledLog::default() });
         let taking =
             kunci_process::spawn(
                 async move { match handshakes::run(&mut listener, handshake_server).await {} },

@@ -2,18 +2,22 @@
 //!
 //! Exactly one of the three happens. A node that may be meant for another cluster never forms one by itself (contributing/design.md).
 
+use super::claimed;
 use super::inputs::Founding;
 use super::servers::Servers;
+use super::systemd;
 use crate::config::Settings;
+use futures::FutureExt as _;
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
-use kunci_replica::{OpenError, PeerEndpoint, Refusal, Replica, ReplicaConfig};
+use kunci_process::timeout;
+use kunci_replica::{Invited, PeerEndpoint, Refusal, Replica, ReplicaConfig};
 use kunci_types::{
     AccessMode, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord,
     ReplicationMode, RoleName,
 };
 use std::path::Path;
 use std::time::Duration;
-use tracing::info;
+use tracing::{info, warn};
 
 /// A starting node that has bound its addresses and has no replica yet.
 pub(super) struct Beginning<'a> {
@@ -25,38 +29,83 @@ pub(super) struct Beginning<'a> {
 }
 
 impl Beginning<'_> {
-    /// Reopens this node's data, or forms a cluster of its own in an empty directory.
-    pub(super) async fn at_once(self) -> Result<Replica, OpenError> {
-        let data = self.config.data.clone();
-        if !Replica::has_identity(&data) {
-            let replica = Replica::form(self.config, self.peers, None).await?;
+    /// Listens for a moment before an empty node forms a cluster by itself. Returns the invitation that came meanwhile.
+    pub(super) async fn listen_first(&mut self) -> Option<Invited> {
+        if self.founding != Founding::UnlessClaimed || Replica::has_identity(&self.config.data) {
+            return None;
+        }
+        let mut claims = self.peers.claims();
+        let invited =
+            timeout(claimed::called_within(&self.config), self.peers.invitation(&self.config.member, None))
+                .await
+                .ok();
+        if invited.is_none()
+            && let Some(claim) = claims.next().now_or_never()
+        {
+            self.founding = Founding::WhenAskedSinceClaimed(claim);
+        }
+        invited
+    }
+
+    /// Whether the node must wait until it is given a cluster.
+    pub(super) fn awaits_cluster(&self) -> bool {
+        self.founding.awaits_cluster(&self.config.data)
+    }
+
+    /// Reopens this node's data, joins the cluster that has invited it, or forms a cluster of its own in an empty directory.
+    pub(super) async fn at_once(self, invited: Option<Invited>) -> Result<Replica, String> {
+        let (data, claims) = (self.config.data.clone(), self.peers.claims());
+        let within = claimed::called_within(&self.config);
+        let replica = if let Some(invited) = invited {
+            join(self.config, self.peers, invited).await?
+        } else if Replica::has_identity(&data) {
+            let replica = Replica::open(self.config, self.peers).await.map_err(|why| why.to_string())?;
+            let (directory, cluster) = (data.display(), replica.cluster_id());
+            info!("data directory {directory}: node {} of cluster {cluster}", replica.node_id());
+            if self.founding == Founding::UnlessClaimed
+                && let Some(claim) = claimed::at_start(claims, &replica, within).await
+            {
+                return Err(claimed::two_clusters(claim, &replica, &data));
+            }
+            replica
+        } else {
+            let replica =
+                Replica::form(self.config, self.peers, None).await.map_err(|why| why.to_string())?;
             info!(
                 "{}. It knows no earlier holder. From the next start on, --expect-data guards against a missing volume",
                 formed(&data, &replica)
             );
-            self.servers.enter(&replica);
-            return Ok(replica);
-        }
-        let replica = Replica::open(self.config, self.peers).await?;
-        let (directory, cluster) = (data.display(), replica.cluster_id());
-        info!("data directory {directory}: node {} of cluster {cluster}", replica.node_id());
+            replica
+        };
         self.servers.enter(&replica);
         Ok(replica)
     }
 
     /// Waits until a client asks this node to form a cluster, or a member invites it.
-    pub(super) async fn wait(self) -> Result<Replica, OpenError> {
+    pub(super) async fn wait(self) -> Result<Replica, String> {
         self.log_what_is_awaited();
+        if matches!(self.founding, Founding::WhenAskedSinceClaimed(_)) {
+            systemd::tell_awaiting().await;
+        }
         let Self { config, mut peers, servers, .. } = self;
         let (data, me, replication) =
             (config.data.clone(), config.member.clone(), config.replication.clone());
-        // A request that the clock doesn't allow is refused, and the node waits on.
+        let mut claims = peers.claims();
+        // A request that the clock or another cluster doesn't allow is refused, and the node waits on.
         let asked_to_form = async {
             loop {
                 let asked = servers.http.asked_to_form().await;
-                match config.floor_of_new_cluster(asked.token_floor) {
-                    Ok(_) => break asked,
-                    Err(why) => asked.failed(why.to_string()),
+                // Only a node that was claimed before listens whether that goes on.
+                let claim = match claims.next().now_or_never() {
+                    Some(_) => {
+                        timeout(claimed::called_without_leader_within(&config), claims.next()).await.ok()
+                    }
+                    None => None,
+                };
+                match (claim, config.floor_of_new_cluster(asked.token_floor)) {
+                    (None, Ok(_)) => break asked,
+                    (Some(claim), _) => asked.failed(claimed::refusal_to_form(claim)),
+                    (None, Err(why)) => asked.failed(why.to_string()),
                 }
             }
         };
@@ -82,17 +131,12 @@ impl Beginning<'_> {
                     }
                     Err(why) => {
                         asked.failed(format!("this node can't form a cluster, and ends: {why}"));
-                        Err(why)
+                        Err(why.to_string())
                     }
                 }
             }
             invited = peers.invitation(&me, replication.peers()) => {
-                let replica = Replica::join(config, peers, invited).await?;
-                let then = match replication.name() {
-                    ReplicationMode::Quorum => "a learner until it has caught up, then a voter",
-                    ReplicationMode::Priority => "it can lead once it has caught up",
-                };
-                info!("joined cluster {} as node {}: {then}", replica.cluster_id(), replica.node_id());
+                let replica = join(config, peers, invited).await?;
                 servers.enter(&replica);
                 Ok(replica)
             }
@@ -108,6 +152,13 @@ impl Beginning<'_> {
                 self.config.data.display()
             );
         }
+        if let Founding::WhenAskedSinceClaimed(claim) = self.founding {
+            return warn!(
+                "data directory {} is empty, but {claim}: it waits. Start it with its data, or take it back as a new member: \
+                 kunci cluster repair --after 0s --endpoints <a member>",
+                self.config.data.display()
+            );
+        }
         info!(
             "data directory {} is empty, and this node doesn't form a cluster by itself{}: it waits. If other nodes have a \
              cluster, take it in: kunci cluster add {} --endpoints <a member>. Only if all nodes are new, form one: \
@@ -117,6 +168,16 @@ impl Beginning<'_> {
             self.config.member.peer
         );
     }
+}
+
+async fn join(config: ReplicaConfig, peers: PeerEndpoint, invited: Invited) -> Result<Replica, String> {
+    let then = match config.replication.name() {
+        ReplicationMode::Quorum => "a learner until it has caught up, then a voter",
+        ReplicationMode::Priority => "it can lead once it has caught up",
+    };
+    let replica = Replica::join(config, peers, invited).await.map_err(|why| why.to_string())?;
+    info!("joined cluster {} as node {}: {then}", replica.cluster_id(), replica.node_id());
+    Ok(replica)
 }
 
 /// How long a new cluster of one may take until it serves.

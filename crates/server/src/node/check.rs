@@ -2,7 +2,6 @@
 //!
 //! It keeps neither a port of the node nor its data directory, because a node may be running there.
 
-use super::inputs::Founding;
 use super::listening::{self, ListenError};
 use super::{beginning, log};
 use crate::config::Settings;
@@ -36,9 +35,7 @@ pub fn check_start(settings: &Settings) -> Result<Vec<String>, String> {
     let opens = Replica::check_opens(&replica_config(settings), &security).map_err(|error| error.to_string());
     if let Err(why) = opens.and_then(|()| check_may_write(&settings.data)) {
         // A node that waits for a cluster opens its directory only when it gets one.
-        if Replica::has_identity(&settings.data)
-            || listening::founding(settings, &security) == Founding::AtOnce
-        {
+        if !listening::founding(settings, &security).awaits_cluster(&settings.data) {
             return Err(why);
         }
         warnings.push(format!("the node starts, but can't form or join a cluster: {why}"));

@@ -7,7 +7,8 @@ use crate::native::NativeLimits;
 use crate::protocols::ProtocolSettings;
 use futures::stream::{BoxStream, Stream, StreamExt as _};
 use kunci_process::Listener;
-use kunci_replica::{PeerEndpoint, Replica, ReplicaConfig};
+use kunci_replica::{Claim, PeerEndpoint, Replica, ReplicaConfig};
+use std::path::Path;
 
 /// The inputs of a node: its listeners and its settings.
 pub struct NodeInputs {
@@ -30,22 +31,26 @@ pub struct NodeInputs {
     pub founding: Founding,
 }
 
-impl NodeInputs {
-    /// Whether the node must wait until it is given a cluster.
-    pub(super) fn awaits_cluster(&self) -> bool {
-        !Replica::has_identity(&self.replica.data) && self.founding != Founding::AtOnce
-    }
-}
-
 /// What a node without a cluster does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Founding {
-    /// It forms a cluster of its own.
+    /// It forms a cluster of its own. No other node can know its peer address.
     AtOnce,
+    /// It forms a cluster of its own, and ends that one if another cluster calls it as a member.
+    UnlessClaimed,
+    /// It waits to be given a cluster, because another cluster calls it as a member.
+    WhenAskedSinceClaimed(Claim),
     /// It waits to be given a cluster, because its settings say so.
     WhenAsked,
     /// It waits to be given a cluster, because other machines can reach it.
     WhenAskedSinceReachable,
+}
+
+impl Founding {
+    /// Whether a node with this data directory must wait until it is given a cluster.
+    pub(super) fn awaits_cluster(self, data: &Path) -> bool {
+        !Replica::has_identity(data) && !matches!(self, Self::AtOnce | Self::UnlessClaimed)
+    }
 }
 
 /// The source of signals that ask a node to stop.

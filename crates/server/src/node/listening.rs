@@ -105,7 +105,8 @@ pub(super) fn founding(settings: &Settings, security: &PeerSecurity) -> Founding
         // A node of a priority cluster always waits: its peers may already have issued the tokens that it would start with.
         _ if settings.replication.peers().is_some() => Founding::WhenAsked,
         (true, _) => Founding::WhenAsked,
-        (false, true) => Founding::AtOnce,
+        (false, true) if settings.peer.port() == 0 => Founding::AtOnce,
+        (false, true) => Founding::UnlessClaimed,
         (false, false) => Founding::WhenAskedSinceReachable,
     }
 }

@@ -1,6 +1,7 @@
 //! The steps and time limits of the handshake on the called side.
 
 use super::called_node::{AdmittedPeer, CalledNode, Destination};
+use super::claims::Claim;
 use super::handshake_error::HandshakeError;
 use super::peeked_stream::PeekedStream;
 use super::throttled_log::ThrottledLog;
@@ -15,6 +16,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// From the first packet to the answer.
 const HANDSHAKE_WITHIN: Duration = Duration::from_secs(1);
@@ -25,6 +27,7 @@ const READ_WITHIN: Duration = Duration::from_secs(1);
 pub(super) struct HandshakeServer {
     pub(super) security: PeerSecurity,
     pub(super) host: CalledNode,
+    pub(super) claims: watch::Sender<Option<Claim>>,
     pub(super) log: ThrottledLog,
 }
 
@@ -119,7 +122,14 @@ impl HandshakeServer {
         shown: Option<&ShownCertificate>,
     ) -> Result<Option<AdmittedPeer<'_>>, HandshakeError> {
         let caller = hello.caller;
-        let (version, way) = self.host.way(hello, shown).map_err(HandshakeError::Refused)?;
+        let way = self.host.way(hello, shown).inspect_err(|refusal| {
+            if let (RefusalCode::NoCluster | RefusalCode::OtherCluster, Some(called)) =
+                (refusal.code(), hello.to)
+            {
+                self.claims.send_replace(Some(Claim { caller, called }));
+            }
+        });
+        let (version, way) = way.map_err(HandshakeError::Refused)?;
         match way {
             Destination::Through(node, purpose) => {
                 let let_in = node.let_in(caller, purpose).await.map_err(HandshakeError::Refused)?;

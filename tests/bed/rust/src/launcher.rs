@@ -251,7 +251,8 @@ impl Cluster {
         until("the node stands still", || self.node(index).is_paused());
     }
 
-    fn launch(&mut self, index: usize, flags: &[&str]) -> &mut Node {
+    /// As [`Self::spawn`], but without `--wait-for-cluster`.
+    pub fn launch(&mut self, index: usize, flags: &[&str]) -> &mut Node {
         let has_ended = self.nodes.get_mut(&index).is_none_or(|node| node.ended().is_some());
         assert!(has_ended, "node {index} still runs");
         let words = [(self.builder.wrapper)(index), vec![self.program().into()]].concat();

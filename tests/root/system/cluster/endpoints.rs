@@ -1,6 +1,7 @@
 //! The commands believe the cluster, and not the first of their endpoints.
 
 use crate::helpers::{AtNode as _, NOBODY, has, side_by_side, until_seen};
+use kunci_harness::node::Node;
 use kunci_harness::processes::{Ran, run};
 use kunci_harness::{Cluster, until};
 
@@ -140,8 +141,11 @@ fn a_lost_node_of_a_priority_cluster_comes_back_as_doctor_advises() {
 #[test]
 fn a_first_endpoint_that_has_formed_a_cluster_of_its_own_is_reported_and_taken_back() {
     let mut nodes = serving();
+    nodes.pause(0);
+    nodes.pause(1);
     nodes.empty(2);
     nodes.done_at(2, "cluster init --open");
+    [0, 1].iter().for_each(|index| nodes.node(*index).signal("CONT"));
 
     for words in ["cluster status", "doctor"] {
         let ran =
@@ -154,4 +158,44 @@ fn a_first_endpoint_that_has_formed_a_cluster_of_its_own_is_reported_and_taken_b
     let repair = "cluster repair --after 0s";
     until_seen(repair, || ask(&nodes, &[2, 0, 1], repair), |ran| ran.code == Some(0));
     until_seen("doctor", || ask(&nodes, &[2, 0, 1], "doctor"), |ran| ran.stdout.contains("looked at 3"));
+}
+
+/// Kills a node, and starts it with an empty directory and default settings.
+fn start_plainly_without_data(nodes: &mut Cluster, index: usize) -> &mut Node {
+    nodes.kill(index);
+    std::fs::remove_dir_all(nodes.data(index)).unwrap();
+    std::fs::remove_file(nodes.data(index).with_extension("log")).unwrap();
+    nodes.launch(index, &[])
+}
+
+#[test]
+fn a_member_that_lost_its_data_forms_no_cluster_of_its_own() {
+    let mut nodes = serving();
+    // On a busy machine the first call may come late. The node ends then, which the next test checks.
+    until("it waits", || {
+        let node = start_plainly_without_data(&mut nodes, 2);
+        node.until_logged("calls this node as its node 3").contains("it waits")
+    });
+    nodes.node_mut(2).until_listening();
+
+    has(&ask(&nodes, &[2, 0, 1], "exec early --try -- true").stderr, "early: held by");
+    has(&nodes.refused_at(2, 1, "cluster init --open"), "a second cluster would grant the same locks");
+
+    let repair = "cluster repair --after 0s";
+    until_seen(repair, || ask(&nodes, &[2, 0, 1], repair), |ran| ran.code == Some(0));
+    until_seen("doctor", || ask(&nodes, &[2, 0, 1], "doctor"), |ran| ran.stdout.contains("looked at 3"));
+}
+
+#[test]
+fn a_member_that_formed_a_cluster_while_the_others_were_down_ends_when_they_return() {
+    let mut nodes = serving();
+    nodes.kill(0);
+    nodes.kill(1);
+    start_plainly_without_data(&mut nodes, 2).until_ready();
+
+    nodes.start_all();
+
+    assert_eq!(nodes.node_mut(2).wait().code(), Some(70));
+    has(&nodes.log(2), "two clusters would grant the same lock");
+    assert!(!nodes.launch(2, &[]).wait().success(), "a supervisor's restart doesn't bring it back");
 }
