@@ -13,19 +13,17 @@ pub(crate) async fn check_tokens(sim: &Simulation, founder: &str) {
     if !sim.plan().tokens_follow_clock {
         return;
     }
-    check_start(sim, founder, 0).await;
+    check_start(sim, founder).await;
     if sim.plan().priority.is_none() {
         sim.kill(founder, Death::Process);
         sleep(STEP * 10).await;
         sim.start(founder, Founding::AtOnce);
-        check_start(sim, founder, 10_000).await;
+        check_start(sim, founder).await;
     }
 }
 
-async fn check_start(sim: &Simulation, name: &str, later_ms: i64) {
+async fn check_start(sim: &Simulation, name: &str) {
     let Some(node) = sim.with_machine(name, |machine| machine.process.clone()).flatten() else { return };
-    // A new process gets the wall time of the network's last step, and the network has been idle.
-    node.process.step_wall(later_ms);
     let started_us = node.process.enter(kunci_process::wall_time).map_or(0, |now| now.as_ms() * 1_000);
     let revision = loop {
         match sim.leader() {
