@@ -41,7 +41,7 @@ pub mod cell {
 pub mod command {
     pub use crate::records::access_change::AccessChange;
     pub use crate::records::command::*;
-    pub use crate::records::entry::{Entry, Provenance};
+    pub use crate::records::entry::{Entry, Provenance, Ticket};
     pub use crate::records::handover::Handover;
     pub use crate::records::merge::Merge;
 }

@@ -99,6 +99,8 @@ pub enum Bug {
     ForwarderWithoutQuorum,
     /// A node answers a ZooKeeper session from a state that is older than the session's last response.
     LocalReadGoesBack,
+    /// A node doesn't see its tickets in the entries that it applies.
+    TicketOverlooked,
 }
 
 /// What the simulator sees of a replica.

@@ -63,6 +63,7 @@ pub use state_machine::access_in_force::AccessInForce;
 pub use state_machine::events::{Compacted, Watch};
 pub use state_machine::holders::LeaseEndSender;
 pub use state_machine::observer::{ObservedContent, ObservedEntry, Observer};
+pub use state_machine::tickets::{AwaitedTicket, SentTicket, TicketKind, TicketOutcome};
 pub use storage::{backup, data_directory, log_store, repair, snapshot_store};
 pub use test_replica::TestReplica;
 pub use token_clock::{WrongClock, revision_at};

@@ -251,6 +251,12 @@ impl Replica {
         self.parts.connect(node_id, Purpose::Calls).await.map(PeerConnection::into_stream)
     }
 
+    /// Whether the host of a member refuses connections, so that the member has no process. False if the host doesn't respond.
+    pub async fn is_refused_by(&self, node_id: NodeId) -> bool {
+        let Some(member) = self.parts.roster.member(node_id) else { return false };
+        self.parts.dialer.is_refused(&member.peer).await
+    }
+
     /// The connections that other members open to forward calls. `None` when they were taken already.
     pub fn take_calls(&self) -> Option<mpsc::Receiver<CallsFrom>> {
         self.resources.calls.lock().unwrap_or_else(PoisonError::into_inner).take()

@@ -6,3 +6,4 @@ mod keep_window;
 pub(crate) mod late;
 pub(crate) mod proposal;
 pub(crate) mod read;
+mod ticket_check;

@@ -9,6 +9,7 @@ pub(crate) mod observer;
 pub(crate) mod own_entries;
 pub(crate) mod pending_calls;
 mod snapshot_maker;
+pub(crate) mod tickets;
 
 use crate::log_answer::{LogAnswer, Position};
 use crate::measures::Measures;
@@ -22,6 +23,7 @@ use crate::state_machine::missed_entries::MissedEntries;
 use crate::state_machine::observer::{ObservedContent, ObservedEntry, Observer};
 use crate::state_machine::own_entries::{AppliedHere, OwnEntries};
 use crate::state_machine::pending_calls::PendingCalls;
+use crate::state_machine::tickets::Tickets;
 use crate::storage::directory_error::IF_NO_NODE_STARTS;
 use crate::storage::replay::index_of;
 use crate::storage::snapshot_store::{SnapshotFile, SnapshotStore};
@@ -50,6 +52,7 @@ pub(crate) struct Machine {
     pub(crate) own_entries: OwnEntries,
     pub(crate) pending_calls: Arc<PendingCalls>,
     pub(crate) holders: Holders,
+    pub(crate) tickets: Arc<Tickets>,
     pub(crate) observer: Option<Arc<dyn Observer>>,
     pub(crate) measures: Arc<Measures>,
     pub(crate) missed: Arc<MissedEntries>,
@@ -223,7 +226,9 @@ impl Machine {
         self.holders.tell(&events, &sessions);
         self.holders.follow_moved(&moved_away);
         self.events.add(&events, entry.provenance.wall());
-        let is_of_other_leader = is_new && id.leader_id.term != self.own_term.load(Ordering::Relaxed);
+        let term = RaftTerm::new(id.leader_id.term);
+        self.tickets.note_entry((term, index, now), entry.provenance.tickets(), &replies);
+        let is_of_other_leader = is_new && term.get() != self.own_term.load(Ordering::Relaxed);
         match &self.observer {
             Some(observer) if is_of_other_leader && !observer.sees_other_leaders() => {
                 observer.left_out(index);
@@ -299,6 +304,7 @@ impl Machine {
         kunci_process::spawn(async { drop(kunci_process::blocking(|| drop(replaced)).await) });
         self.events.reset(revision);
         self.holders.let_go();
+        self.tickets.note_skipped_entries();
         self.measures.snapshots_received.count();
         if let Some(observer) = &self.observer {
             observer.skipped(index);
@@ -346,6 +352,7 @@ impl StateMachine {
             own_entries: OwnEntries::default(),
             pending_calls: Arc::default(),
             holders: Holders::default(),
+            tickets: Arc::default(),
             observer,
             measures: Arc::default(),
             missed: Arc::default(),

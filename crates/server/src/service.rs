@@ -29,10 +29,12 @@ mod moved_leases;
 mod payer;
 mod rate;
 mod read;
+mod redis_master;
 mod refusal;
 mod rejections;
 mod renew;
 mod session;
+mod tickets;
 mod time_of_day;
 mod token_floor;
 mod view;
@@ -53,6 +55,7 @@ pub use key_data::ForcedData;
 pub(crate) use key_intent::KeyIntent;
 pub(crate) use moved_leases::EndedLease;
 pub(crate) use payer::Payer;
+pub(crate) use redis_master::NamedMaster;
 pub use refusal::Refused;
 pub(crate) use refusal::{cross_cell, leases_remain, moving, wrong_cell};
 pub use view::event_body;
@@ -86,6 +89,7 @@ pub struct Service {
     cell: Arc<cells::CellWork>,
     job_census: Arc<jobs::JobCensus>,
     moved_leases: Arc<moved_leases::MovedLeaseNotes>,
+    redis_masters: Arc<redis_master::RedisMasters>,
     time_source: Arc<time_of_day::TimeSource>,
     /// The cluster's id as etcd's protocol has it: 64 bits, and never 0.
     short_cluster_id: u64,
@@ -124,6 +128,7 @@ impl Service {
             cell: Arc::default(),
             job_census: Arc::default(),
             moved_leases: Arc::default(),
+            redis_masters: Arc::default(),
             time_source: Arc::default(),
             short_cluster_id,
         }

@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The files that are taken whole, below `crates/`.
-const FILES: [&str; 29] = [
+const FILES: [&str; 31] = [
     "process/src/task_thread.rs",
     "replica/src/storage/log_store/writer.rs",
     "replica/src/storage/log_store/writer/thread.rs",
@@ -38,6 +38,8 @@ const FILES: [&str; 29] = [
     "replica/src/state_machine/frozen_states.rs",
     "replica/src/state_machine/snapshot_maker.rs",
     "replica/src/leadership/term.rs",
+    "replica/src/requests/ticket_check.rs",
+    "replica/src/state_machine/tickets.rs",
     "server/src/audit/denial_budget.rs",
     "server/src/audit/queue.rs",
 ];

@@ -1,13 +1,13 @@
 //! What a node knows as a Redis sentinel, and the replies that show it.
 //!
-//! Every node takes writes. But clients reconnect whenever two sentinels disagree, so all name the leader, under any master name.
+//! Every node takes writes. But clients reconnect whenever two sentinels disagree, so all name one node, under any master name.
 
 mod events;
 
 pub(crate) use events::{is_sentinel_channel, matches_sentinel_channel, switch_messages};
 
-use crate::redis::RedisSettings;
 use crate::redis::answer::RedisAnswer;
+use crate::redis::{RedisServer, RedisSettings};
 use bytes::Bytes;
 use kunci_types::{NodeId, ResourceName};
 use std::collections::{BTreeSet, VecDeque};
@@ -20,7 +20,7 @@ const ASKED_MAX: usize = 64;
 /// The node that clients are sent to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum RedisMaster {
-    /// The leader, and the `host:port` of its clients.
+    /// A member, and the `host:port` of its clients.
     At(NodeId, String),
     /// There will be one in a moment.
     #[default]
@@ -30,9 +30,9 @@ pub enum RedisMaster {
 }
 
 /// The cluster, as one node sees it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SentinelView {
-    /// Who leads.
+    /// The node that clients are sent to.
     pub master: RedisMaster,
     /// The other members, each with the `host:port` of its clients.
     pub others: Vec<(NodeId, String)>,
@@ -43,6 +43,12 @@ pub struct SentinelView {
 /// The state that a node's connections share.
 pub(crate) struct Sentinel {
     pub(crate) view: watch::Sender<SentinelView>,
+    /// How often clients have asked for the master.
+    questions: watch::Sender<u64>,
+    /// How many of those questions came before the node last confirmed `view`. All of them, unless the node confirms views.
+    confirmed: watch::Sender<u64>,
+    /// Each subscription to the sentinel's events has a clone.
+    listeners: Arc<()>,
     /// It is set once the node is a member of a cluster.
     pub(crate) node_id: OnceLock<NodeId>,
     /// Places for clients that haven't authenticated.
@@ -56,10 +62,39 @@ impl Sentinel {
         let places = settings.anonymous_listeners_max.min(Semaphore::MAX_PERMITS);
         Self {
             view: watch::Sender::default(),
+            questions: watch::Sender::new(0),
+            confirmed: watch::Sender::new(u64::MAX),
+            listeners: Arc::default(),
             node_id: OnceLock::new(),
             anonymous: Arc::new(Semaphore::new(places)),
             asked: Mutex::default(),
         }
+    }
+
+    /// Asks the node to confirm its view, and returns the number of that question.
+    pub(crate) fn question(&self) -> u64 {
+        self.questions.send_modify(|count| *count += 1);
+        *self.questions.borrow()
+    }
+
+    /// Waits until the view has a master that was confirmed after this call, or shows that the node has no quorum. An older view could
+    /// send a client away from the present master, as that of a node that was paused does.
+    pub(crate) async fn confirm(&self) {
+        let (number, mut confirmed, mut views) =
+            (self.question(), self.confirmed.subscribe(), self.view.subscribe());
+        tokio::select! {
+            biased;
+            _ = confirmed.wait_for(|confirmed| *confirmed >= number) => {}
+            _ = views.wait_for(|view| view.master == RedisMaster::NoQuorum) => {}
+        }
+        drop(views.wait_for(|view| view.master != RedisMaster::Electing).await);
+    }
+
+    /// Makes the node look for a new master by itself, until the result is dropped.
+    pub(crate) fn listen(&self) -> Arc<()> {
+        let listener = Arc::clone(&self.listeners);
+        self.question();
+        listener
     }
 
     pub(crate) fn is_cut_off(&self) -> bool {
@@ -89,6 +124,30 @@ impl Sentinel {
     pub(crate) fn names(&self, settings: &RedisSettings) -> BTreeSet<Bytes> {
         let asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
         settings.master_names.iter().cloned().map(Bytes::from).chain(asked.iter().cloned()).collect()
+    }
+}
+
+impl RedisServer {
+    /// Replaces the view if it differs. Every connection watches it, so an equal view must wake none.
+    pub fn update_view(&self, view: SentinelView) {
+        if *self.sentinel.view.borrow() != view {
+            self.set_view(view);
+        }
+    }
+
+    /// How often clients have asked for the master, and each change of that number.
+    pub fn questions(&self) -> watch::Receiver<u64> {
+        self.sentinel.questions.subscribe()
+    }
+
+    /// Lets so many [questions](Self::questions) be answered from the present view. After the first call, later ones wait for another.
+    pub fn note_confirmed(&self, questions: u64) {
+        self.sentinel.confirmed.send_replace(questions);
+    }
+
+    /// Whether any client waits for the news of another master.
+    pub fn has_listeners(&self) -> bool {
+        Arc::strong_count(&self.sentinel.listeners) > 1
     }
 }
 

@@ -32,8 +32,10 @@ use kunci_types::ClusterTime;
 pub use bytes::DecodeError;
 pub(crate) use bytes::{ByteReader, ByteWriter};
 
+/// The format of entries with tickets. They come first, and then an entry of one of the other formats.
+pub const ENTRY_FORMAT: u8 = 9;
 /// The format of entries that record where their commands came from. These origins are encoded after the commands.
-pub const ENTRY_FORMAT: u8 = 8;
+const ENTRY_FORMAT_WITH_ORIGINS: u8 = 8;
 /// The format of entries without known origins. Such an entry always uses it, so that equal entries have equal bytes.
 const ENTRY_FORMAT_WITHOUT_ORIGINS: u8 = 7;
 /// The format of snapshots with closed ranges or the note of a backup. They come first, and then a snapshot of one of the other formats.
@@ -59,8 +61,12 @@ impl Entry {
     /// The entry's bytes; the first is its format, at most [`ENTRY_FORMAT`].
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = ByteWriter::with_capacity(32 + self.commands.len() * 168);
-        let is_known = self.provenance != Provenance::default();
-        writer.u8(if is_known { ENTRY_FORMAT } else { ENTRY_FORMAT_WITHOUT_ORIGINS });
+        if !self.provenance.tickets().is_empty() {
+            writer.u8(ENTRY_FORMAT);
+            provenance::write_tickets(&mut writer, self.provenance.tickets());
+        }
+        let is_known = self.provenance.wall().is_some() || !self.provenance.origins().is_empty();
+        writer.u8(if is_known { ENTRY_FORMAT_WITH_ORIGINS } else { ENTRY_FORMAT_WITHOUT_ORIGINS });
         writer.u64(self.now.as_ms());
         writer.count(self.commands.len());
         for command in &self.commands {
@@ -78,8 +84,10 @@ impl Entry {
     /// Fails when another release wrote them, or when they are damaged.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = ByteReader { bytes };
+        let tickets =
+            if reader.take_tag(ENTRY_FORMAT) { provenance::read_tickets(&mut reader)? } else { Vec::new() };
         let found = reader.u8("entry format")?;
-        if !(ENTRY_FORMAT_WITHOUT_ORIGINS..=ENTRY_FORMAT).contains(&found) {
+        if !(ENTRY_FORMAT_WITHOUT_ORIGINS..=ENTRY_FORMAT_WITH_ORIGINS).contains(&found) {
             return Err(DecodeError::UnknownFormat { what: "a log entry", found, known: ENTRY_FORMAT });
         }
         let now = ClusterTime::from_ms(reader.u64("entry time")?);
@@ -89,6 +97,9 @@ impl Entry {
             _ => provenance::read(&mut reader, commands.len())?,
         };
         reader.end("a log entry")?;
-        Ok(Self { now, commands, provenance })
+        if let Some((at, _)) = tickets.last().filter(|(at, _)| *at >= commands.len()) {
+            return Err(DecodeError::Meaningless { what: "the command of a ticket", found: *at as u64 });
+        }
+        Ok(Self { now, commands, provenance: provenance.with_tickets(tickets) })
     }
 }

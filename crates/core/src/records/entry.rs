@@ -1,6 +1,7 @@
 //! The log entry that carries commands.
 
 use crate::records::command::Command;
+use crate::records::feature_level::FeatureLevel;
 use alloc::vec::Vec;
 use kunci_types::{ClusterTime, Origin, WallTime};
 
@@ -24,12 +25,28 @@ impl Entry {
     }
 }
 
-/// When and from where an entry came, for the audit log. It decides nothing.
+impl FeatureLevel {
+    /// A log entry has the tickets of its writes to keys, and the master that sentinels name doesn't follow the leader.
+    pub const TICKETS: Self = Self::new(9);
+}
+
+/// The identity of one attempt at a write, by which the client's node recognizes the write in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ticket {
+    /// A random number that stands for one process of that node.
+    pub issuer: u64,
+    /// It grows with each ticket of the issuer.
+    pub number: u64,
+}
+
+/// When and from where an entry came, for the audit log and for the nodes that wait for its commands. It decides nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Provenance {
     wall: Option<WallTime>,
     /// One for each command, or empty when no origin is known.
     origins: Vec<Origin>,
+    /// Each with the index of its command, in the order of the commands.
+    tickets: Vec<(usize, Ticket)>,
 }
 
 impl Provenance {
@@ -38,7 +55,19 @@ impl Provenance {
         if origins.iter().all(Origin::is_unknown) {
             origins = Vec::new();
         }
-        Self { wall, origins }
+        Self { wall, origins, tickets: Vec::new() }
+    }
+
+    /// Adds tickets, each with the index of its command, in the order of the commands. They need
+    /// [`FeatureLevel::TICKETS`].
+    #[must_use]
+    pub fn with_tickets(self, tickets: Vec<(usize, Ticket)>) -> Self {
+        Self { tickets, ..self }
+    }
+
+    /// The tickets, each with the index of its command.
+    pub fn tickets(&self) -> &[(usize, Ticket)] {
+        &self.tickets
     }
 
     /// The leader's wall time when it formed the entry.

@@ -5,13 +5,16 @@
 
 use crate::raft_types::{LogId, Vote};
 use crate::replica::Replica;
+use crate::state_machine::tickets::SentTicket;
 use kunci_types::{NodeId, RaftTerm, ReplicationMode};
 
-/// A member's word that it had voted in no later term than this one when a read had already begun.
+/// What the client's node says about the term of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ForwarderTerm {
-    pub member: NodeId,
-    pub term: RaftTerm,
+    /// For a read: the member, and its word that it had voted in no later term than this one when the read had already begun.
+    pub voted: Option<(NodeId, RaftTerm)>,
+    /// For a write to keys: its ticket, which is valid in one term.
+    pub ticket: Option<SentTicket>,
 }
 
 impl Replica {
@@ -22,7 +25,8 @@ impl Replica {
     }
 
     /// Whether a read that came with this term may use this node's state at once.
-    pub(super) fn is_confirmed_by(&self, ForwarderTerm { member, term }: ForwarderTerm) -> bool {
+    pub(super) fn is_confirmed_by(&self, forwarder: ForwarderTerm) -> bool {
+        let Some((member, term)) = forwarder.voted else { return false };
         let Some((own_term, last)) = self.term_and_last_entry() else { return false };
         let served = &self.parts.leadership.term;
         if own_term != term || served.served_in() != term || served.check_served().is_err() {

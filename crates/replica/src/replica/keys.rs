@@ -7,12 +7,14 @@ use crate::log_answer::{LogAnswer, Refusal};
 use crate::replica::Replica;
 use crate::replica::forwarder_term::ForwarderTerm;
 use crate::requests::proposal::weight_of_keys;
+use crate::state_machine::tickets::{AwaitedTicket, SentTicket, TicketKind};
+use kunci_core::FeatureLevel;
 use kunci_core::command::{AskKeys, Command};
 use kunci_core::key::tree::TreeRequest;
 use kunci_core::key::{KeyRefusal, KeyReply, KeyRequest, Transaction};
 use kunci_core::reply::Reply;
 use kunci_process::fair::{self, LargeRequest};
-use kunci_types::{Origin, Owner};
+use kunci_types::{Origin, Owner, ReplicationMode};
 
 /// A request of this weight fills an entry.
 const LARGE_REQUEST_WEIGHT: usize = 512;
@@ -32,6 +34,16 @@ pub enum RequestSize {
 type DecidedKeys = LogAnswer<Result<KeyReply, KeyRefusal>>;
 
 impl Replica {
+    /// Issues a ticket for a request to the current leader. `None` below [`FeatureLevel::TICKETS`], and in a priority cluster, whose
+    /// log may lose an entry that this node has applied.
+    pub fn issue_ticket(&self, kind: TicketKind) -> Option<AwaitedTicket> {
+        if self.replication() != ReplicationMode::Quorum || self.parts.feature_level() < FeatureLevel::TICKETS
+        {
+            return None;
+        }
+        self.parts.machine.tickets.issue(self.term(), kind, || kunci_process::random_u64().ok())
+    }
+
     /// Carries out a request about keys: as a linearizable read if it changes nothing, and otherwise through the log.
     ///
     /// # Errors
@@ -42,8 +54,12 @@ impl Replica {
         origin: Origin,
         forwarder: Option<ForwarderTerm>,
     ) -> Result<DecidedKeys, Refusal> {
+        let ticket = forwarder.and_then(|forwarder| forwarder.ticket);
+        if ticket.is_some_and(|ticket| ticket.kind == TicketKind::Barrier) {
+            return self.propose_keys(request, origin, ticket).await;
+        }
         if let RequestSize::Large(kind) = self.size_of(&request) {
-            return Box::pin(self.ask_large(kind, request, origin)).await;
+            return Box::pin(self.ask_large(kind, request, origin, ticket)).await;
         }
         // The first check needs no round trip, so a request that will change something goes to the log at once.
         let looks_unchanged = request.of_tree().is_some_and(TreeRequest::only_reads)
@@ -58,7 +74,7 @@ impl Replica {
                 return Ok(read.map(|_| reply));
             }
         }
-        self.propose_keys(request, origin).await
+        self.propose_keys(request, origin, ticket).await
     }
 
     /// The size of a request, according to this node's state.
@@ -86,13 +102,14 @@ impl Replica {
         kind: LargeRequest,
         request: KeyRequest,
         origin: Origin,
+        ticket: Option<SentTicket>,
     ) -> Result<DecidedKeys, Refusal> {
         // The frozen state must lack what had expired when the read began, and only an entry ends that.
         if kind == LargeRequest::Read && self.read(|view| view.is_anything_due()).await?.value {
             let owner = Owner::from_log("kunci");
             let nothing =
                 Transaction { owner, compares: Vec::new(), then: Vec::new(), otherwise: Vec::new() };
-            self.propose_keys(KeyRequest::Transact(nothing), origin.clone()).await?;
+            self.propose_keys(KeyRequest::Transact(nothing), origin.clone(), None).await?;
         }
         let turn = fair::turn(kind).await;
         let now = self.parts.leadership.term.now().ok_or(Refusal::NoLeader)?;
@@ -102,12 +119,17 @@ impl Replica {
         {
             return Ok(read.map(|_| reply));
         }
-        self.propose_keys(request, origin).await
+        self.propose_keys(request, origin, ticket).await
     }
 
-    async fn propose_keys(&self, request: KeyRequest, origin: Origin) -> Result<DecidedKeys, Refusal> {
+    async fn propose_keys(
+        &self,
+        request: KeyRequest,
+        origin: Origin,
+        ticket: Option<SentTicket>,
+    ) -> Result<DecidedKeys, Refusal> {
         let command = Command::Keys(AskKeys { caller: origin.caller.clone(), request });
-        let answered = self.propose_from(command, origin).await?;
+        let answered = self.propose_with(command, origin, ticket).await?;
         let LogAnswer { value: Reply::Keys(value), position, revision, cluster_time } = answered else {
             return Err(Refusal::OutcomeUnknown);
         };

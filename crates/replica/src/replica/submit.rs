@@ -4,6 +4,7 @@ use crate::log_answer::{LogAnswer, Refusal};
 use crate::replica::Replica;
 use crate::replica::call::{CallId, Decision};
 use crate::requests::proposal::{Proposal, ProposalAnswers};
+use crate::state_machine::tickets::SentTicket;
 use futures::FutureExt as _;
 use kunci_core::RequestKey;
 use kunci_core::command::Command;
@@ -38,7 +39,7 @@ impl Replica {
             Some(CallId { replica: Arc::clone(&replica), request, attempt: acquire.attempt })
         };
         let calls = commands.iter().map(call).collect();
-        Submitted { answers: Some(self.enqueue(commands, origin)), calls, replica, arrived }
+        Submitted { answers: Some(self.enqueue(commands, origin, None)), calls, replica, arrived }
     }
 
     /// Proposes a command and waits until it is applied, and in a quorum on a majority of the disks.
@@ -55,8 +56,17 @@ impl Replica {
     /// # Errors
     /// As [`Replica::propose`].
     pub async fn propose_from(&self, command: Command, origin: Origin) -> Result<LogAnswer<Reply>, Refusal> {
+        self.propose_with(command, origin, None).await
+    }
+
+    pub(crate) async fn propose_with(
+        &self,
+        command: Command,
+        origin: Origin,
+        ticket: Option<SentTicket>,
+    ) -> Result<LogAnswer<Reply>, Refusal> {
         let arrived = kunci_process::now();
-        let mut decided = self.enqueue(vec![command], origin).await.unwrap_or_default();
+        let mut decided = self.enqueue(vec![command], origin, ticket).await.unwrap_or_default();
         self.note_if_slow(arrived, &decided);
         decided.answers.pop().unwrap_or(Err(Refusal::OutcomeUnknown))
     }
@@ -65,8 +75,10 @@ impl Replica {
         &self,
         commands: Vec<Command>,
         origin: Origin,
+        ticket: Option<SentTicket>,
     ) -> oneshot::Receiver<ProposalAnswers> {
-        let (proposal, answers) = Proposal::new(commands, origin, Some(kunci_process::raw_now()));
+        let (mut proposal, answers) = Proposal::new(commands, origin, Some(kunci_process::raw_now()));
+        proposal.ticket = ticket;
         #[cfg(kunci_inject)]
         if crate::injected::with(|_| ()).is_some() {
             proposal

@@ -16,6 +16,7 @@ use crate::requests::keep_window::KeepWindow;
 use crate::requests::late::LateAcquires;
 use crate::requests::proposal::{EntryTimes, Proposal, ProposalAnswers};
 use crate::requests::read::UnchangedAnswers;
+use crate::requests::ticket_check::TicketCheck;
 use crate::state_machine::Machine;
 use crate::state_machine::pending_calls::WaitingCall;
 use kunci_core::command::{Command, Entry, Provenance};
@@ -74,6 +75,7 @@ impl Batcher {
             limits: config.batch,
             last_stamp: (0, ClusterTime::START),
             changing: Arc::default(),
+            ticket_check: TicketCheck::default(),
             end: end.clone(),
         };
         kunci_process::spawn(forming.run());
@@ -123,6 +125,7 @@ struct BatchLoop {
     last_stamp: (u64, ClusterTime),
     /// Each entry in flight whose commands may change the locks has a clone.
     changing: Arc<()>,
+    ticket_check: TicketCheck,
     end: CancellationToken,
 }
 
@@ -218,7 +221,12 @@ impl BatchLoop {
         let Some((in_flight, now)) = self.leadership.term.propose() else {
             return self.refuse(proposals, self.leadership.term.refusal());
         };
-        let (proposals, late) = LateAcquires::part(proposals, &self.machine, &self.others);
+        let (mut proposals, late) = LateAcquires::part(proposals, &self.machine, &self.others);
+        let is_void = |proposal: &mut Proposal| {
+            proposal.ticket.is_some_and(|ticket| !self.ticket_check.accepts(ticket, in_flight.term()))
+        };
+        let void = proposals.extract_if(.., is_void).collect();
+        self.refuse(void, Refusal::NoLeader);
         let stamp = (in_flight.takeover(), now);
         debug_assert!(stamp >= self.last_stamp, "the time of a term's entries never goes back");
         self.last_stamp = stamp;
@@ -264,14 +272,17 @@ type AnswerSender = (oneshot::Sender<ProposalAnswers>, usize);
 fn entry_of(now: ClusterTime, proposals: Vec<Proposal>) -> (Entry, Vec<AnswerSender>) {
     let count = proposals.iter().map(Proposal::count).sum();
     let (mut commands, mut origins) = (Vec::with_capacity(count), Vec::with_capacity(count));
+    let mut tickets = Vec::new();
     let senders = proposals.into_iter().map(|mut proposal| {
         let count = proposal.count();
+        tickets.extend(proposal.ticket.map(|sent| (commands.len(), sent.ticket)));
         commands.append(&mut proposal.commands);
         origins.extend(std::iter::repeat_n(proposal.origin, count));
         (proposal.reply, count)
     });
     let senders = senders.collect();
-    (Entry { now, commands, provenance: Provenance::new(kunci_process::wall_time(), origins) }, senders)
+    let provenance = Provenance::new(kunci_process::wall_time(), origins).with_tickets(tickets);
+    (Entry { now, commands, provenance }, senders)
 }
 
 /// Sends each proposal of an entry its replies, or else the entry's error.

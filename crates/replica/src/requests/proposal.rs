@@ -4,6 +4,7 @@ use crate::log_answer::{LogAnswer, Refusal};
 use crate::requests::fair_queue::Weighted;
 use crate::state_machine::Machine;
 use crate::state_machine::pending_calls::WaitingCall;
+use crate::state_machine::tickets::{SentTicket, TicketKind};
 use kunci_core::LARGE_REQUEST_NAMES;
 use kunci_core::cell::CellCommand;
 use kunci_core::command::{ChangeAccess, Command, OpenResources};
@@ -19,6 +20,8 @@ use tokio::time::Instant;
 pub(crate) struct Proposal {
     pub(crate) commands: Vec<Command>,
     pub(crate) origin: Origin,
+    /// Only a proposal of one command has one.
+    pub(crate) ticket: Option<SentTicket>,
     /// When the commands were submitted, by the raw clock, which counts their waits; `None` if they are to be proposed however late it is.
     pub(crate) arrived: Option<Duration>,
     pub(crate) reply: oneshot::Sender<ProposalAnswers>,
@@ -52,7 +55,12 @@ impl Proposal {
     ) -> (Self, oneshot::Receiver<ProposalAnswers>) {
         let (reply, answers) = oneshot::channel();
         let weight = commands.iter().map(weight_of).sum::<usize>().max(1);
-        (Self { commands, origin, arrived, reply, weight }, answers)
+        (Self { commands, origin, ticket: None, arrived, reply, weight }, answers)
+    }
+
+    /// Whether it needs a log entry even though it changes nothing.
+    pub(crate) fn is_barrier(&self) -> bool {
+        self.ticket.is_some_and(|ticket| ticket.kind == TicketKind::Barrier)
     }
 
     /// Makes one proposal of each command, for the rare cases in which they can't stay together. The sender still gets all

@@ -19,8 +19,11 @@ pub(crate) struct UnchangedAnswers {
 }
 
 impl UnchangedAnswers {
-    /// Computes the answers from the current state; `None` if any command would change it.
+    /// Computes the answers from the current state; `None` if any command needs a log entry.
     pub(crate) fn of(proposals: &[Proposal], machine: &Machine, term: &LeaderTerm) -> Option<Self> {
+        if proposals.iter().any(Proposal::is_barrier) {
+            return None;
+        }
         let now = term.now()?;
         let mut answered = machine.answered(|table| {
             let view = table.seen_at(now);

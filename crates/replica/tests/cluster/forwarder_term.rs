@@ -10,7 +10,7 @@ use kunci_types::{NodeId, RaftTerm};
 /// Whether a read is answered without a wait, and so without a message. The tests' one thread runs nothing else meanwhile.
 fn confirms(replica: &Replica, member: NodeId, term: RaftTerm) -> bool {
     replica
-        .read_with(Some(ForwarderTerm { member, term }), |_| ())
+        .read_with(Some(ForwarderTerm { voted: Some((member, term)), ticket: None }), |_| ())
         .now_or_never()
         .is_some_and(|read| read.is_ok())
 }

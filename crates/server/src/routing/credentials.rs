@@ -15,6 +15,7 @@ pub(super) fn pass_on_source(from: &CallSource, headers: &mut HeaderMap) {
     let address = from.address.and_then(|address| HeaderValue::try_from(address.to_string()).ok());
     headers.extend(address.map(|address| (CLIENT, address)));
     pass_on(&from.credentials, headers);
+    super::forwarder_term::pass_on_ticket(from.forwarder, headers);
 }
 
 /// Replaces the client's secrets with the credential headers of a link.

@@ -7,6 +7,8 @@ mod batch;
 mod clocks;
 mod import_survey;
 mod import_wait;
+mod lost_write;
+mod master;
 mod single;
 mod subscribers;
 
@@ -15,7 +17,7 @@ pub(super) use clocks::MemberClocks;
 
 use super::tries::{ForwardOutcome, LeaderCall, deposed, replaced, unreached, until_answered};
 use crate::credentials::ProofSettings;
-use crate::routing::{Routing, late};
+use crate::routing::{Routing, forwarder_term, late};
 use crate::service::{CallSource, KeyIntent, Service};
 use axum::Router;
 use axum::routing::post;
@@ -24,7 +26,7 @@ use kunci_compat::{KeyAnswer, ProtocolResult};
 use kunci_core::key::KeyRequest;
 use kunci_process::stall::DELAY_MAX;
 use kunci_process::{fair, now, since, timeout, timeout_at};
-use kunci_replica::{Lead, RequestSize};
+use kunci_replica::{AwaitedTicket, Lead, RequestSize, TicketKind};
 use kunci_types::NodeId;
 use single::Forwarded;
 use std::time::Duration;
@@ -125,6 +127,18 @@ struct KeyCall<'a> {
     from: &'a CallSource,
 }
 
+impl KeyCall<'_> {
+    /// The ticket for one try of a write.
+    fn issue_ticket(&self) -> Option<AwaitedTicket> {
+        if KeyIntent::only_reads(self.request) { None } else { self.service.issue_ticket(TicketKind::Write) }
+    }
+
+    fn source_with(&self, ticket: Option<&AwaitedTicket>) -> CallSource {
+        let forwarder = forwarder_term::with_ticket(self.from.forwarder, ticket.map(AwaitedTicket::sent));
+        CallSource { forwarder, ..self.from.clone() }
+    }
+}
+
 impl LeaderCall for KeyCall<'_> {
     type Answer = ProtocolResult<KeyAnswer>;
 
@@ -132,8 +146,15 @@ impl LeaderCall for KeyCall<'_> {
     const TRIES_WITHIN: Duration = LEADER_WITHIN;
 
     async fn here(&mut self) -> ForwardOutcome<Self::Answer> {
-        let answered = self.service.ask_keys(self.request.clone(), self.from).await;
-        tried(answered.map(|stamped| stamped.body).map_err(|refused| Box::new(refused.problem)))
+        let ticket = self.issue_ticket();
+        let answered = self.service.ask_keys(self.request.clone(), &self.source_with(ticket.as_ref())).await;
+        let answer = answered.map(|stamped| stamped.body).map_err(|refused| Box::new(refused.problem));
+        match ticket {
+            Some(ticket) if is_unknown(&answer) => {
+                tried(Box::pin(self.look_up(ticket)).await.unwrap_or(answer))
+            }
+            Some(_) | None => tried(answer),
+        }
     }
 
     async fn there(
@@ -153,15 +174,34 @@ impl LeaderCall for KeyCall<'_> {
                 () = deposed(changes, node_id) => return tried(Err(Box::new(self.service.refuse(unreached()).problem))),
             };
         }
-        let sent = now();
+        let (sent, mut ticket) = (now(), self.issue_ticket());
+        let from = self.source_with(ticket.as_ref());
         let asked =
-            batch::forward(self.routing, (node_id, end + since(began)), self.request, self.from, size, &turn);
+            batch::forward(self.routing, (node_id, end + since(began)), self.request, &from, size, &turn);
+        // The link to an unresponsive leader may still be open. Once that node no longer leads, a read is retried, and the log shows
+        // what became of a write.
+        let is_known_without_answer = is_read || ticket.is_some();
+        let without_answer = async {
+            deposed(changes, node_id).await;
+            let outcome = ticket.as_mut()?.outcome().await;
+            ticket = None;
+            self.answer_of(&outcome)
+        };
         let forwarded = tokio::select! {
             biased;
             forwarded = asked => forwarded,
-            // The link to an unresponsive leader may still be open. A read is retried as soon as that node no longer leads.
-            () = deposed(changes, node_id), if is_read => Forwarded::Lost,
+            answer = without_answer, if is_known_without_answer => answer.map_or(Forwarded::Lost, Forwarded::Answered),
         };
+        let is_in_doubt = match &forwarded {
+            Forwarded::Answered(answer) => is_unknown(answer),
+            Forwarded::NotSent => false,
+            Forwarded::Lost => true,
+        };
+        if let Some(ticket) = ticket.filter(|_| is_in_doubt)
+            && let Some(answer) = Box::pin(self.look_up(ticket)).await
+        {
+            return tried(answer);
+        }
         // The client may repeat a lost write as soon as it is told, so that waits until the first can no longer take effect.
         if matches!(forwarded, Forwarded::Lost) && late::delay_of_keys(self.request, self.from).is_some() {
             drop(timeout_at(sent + DELAY_MAX, replaced(changes, node_id)).await);
@@ -197,7 +237,12 @@ fn is_of_move(problem: &Problem) -> bool {
     problem.is_moving() && problem.applied == Applied::No
 }
 
-/// Decides whether a request may be retried. Only the error `no_leader` says that nothing was proposed, so that this is safe.
+/// Whether the leader doesn't know what became of a request.
+fn is_unknown(answer: &ProtocolResult<KeyAnswer>) -> bool {
+    answer.as_ref().is_err_and(|problem| problem.code == Code::OutcomeUnknown)
+}
+
+/// Decides whether a request may be retried. Only the error `no_leader` says that it never takes effect, so that this is safe.
 fn tried(answer: ProtocolResult<KeyAnswer>) -> ForwardOutcome<ProtocolResult<KeyAnswer>> {
     match &answer {
         Err(problem) if problem.code == Code::NoLeader => ForwardOutcome::InVain(answer),
@@ -211,6 +256,8 @@ pub(super) fn link_routes(routing: Routing) -> Router {
         .route(single::PATH, post(single::answer))
         .route(batch::PATH, post(batch::answer))
         .route(subscribers::PATH, post(subscribers::hear))
+        .route(master::ASK_PATH, post(master::answer_question))
+        .route(master::TELL_PATH, post(master::answer_leader))
         .route(clocks::PATH, post(clocks::answer))
         .route(import_survey::PATH, post(import_survey::answer))
         .with_state(routing)

@@ -75,3 +75,39 @@ async fn clients_at_two_nodes_count_on_one_key_without_an_error() {
     assert_eq!(numbers, Vec::from_iter(1..=80));
     tokio::join!(leader.stop(), second.stop(), third.stop());
 }
+
+/// The port of the master, once this node names one.
+async fn master_named_by(node: &WholeNode) -> u16 {
+    let mut client = node.redis().await;
+    while client.say("SENTINEL get-master-addr-by-name m").await != "*2" {
+        client = node.redis().await;
+    }
+    client.answer().await;
+    client.answer().await.parse().unwrap()
+}
+
+#[virtual_time::test]
+async fn the_sentinels_name_one_master_whoever_leads_until_that_master_stops() {
+    let nodes = WholeNode::three().await;
+    let port = master_named_by(&nodes[1]).await;
+    for (from, to) in [(0, 1), (1, 2), (2, 0)] {
+        let (leader, next) = (nodes[from].replica().await, nodes[to].replica().await);
+        until("it leads", async || {
+            next.lead() == Lead::Here || leader.transfer_lead(Some(next.node_id())).await.is_ok()
+        })
+        .await;
+        assert_eq!([master_named_by(&nodes[1]).await, master_named_by(&nodes[2]).await], [port; 2]);
+    }
+    let [without_redis, second, third] = nodes;
+    let (master, other) = if second.address.port() == port { (second, third) } else { (third, second) };
+    let mut listener = other.redis().await;
+    assert_eq!(listener.say("SUBSCRIBE +switch-master").await, "*3");
+
+    master.stop().await;
+
+    let switch = format!("127.0.0.1 {port} 127.0.0.1 {}", other.address.port());
+    until("the listener hears it", async || listener.answer().await.ends_with(&switch)).await;
+    assert_eq!(master_named_by(&other).await, other.address.port());
+    drop(listener);
+    tokio::join!(without_redis.stop(), other.stop());
+}

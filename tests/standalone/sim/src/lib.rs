@@ -27,3 +27,4 @@ mod lone_voter;
 mod operator;
 mod trials;
 mod upgrade;
+mod written_once;

@@ -155,6 +155,9 @@ impl Simulation {
         if plan.delays_writes() {
             crate::late_writes::run(self).await;
         }
+        if plan.delays_writes() && plan.has_keys {
+            crate::written_once::run(self).await;
+        }
         if plan.waits_long() {
             workload::run_long_waits(self).await;
         }

@@ -9,7 +9,7 @@ use super::server::{self, REDIS_VERSION};
 use crate::redis::answer::RedisAnswer;
 use crate::redis::command::is;
 use crate::redis::fault::{CommandFault, CommandResult};
-use crate::redis::sentinel::{RedisMaster, SentinelView, host_and_port, run_id, switch_messages};
+use crate::redis::sentinel::{host_and_port, run_id, switch_messages};
 use crate::redis::subscribers::Topic;
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -19,7 +19,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 /// The subcommands of `SENTINEL`. Redis' others configure a sentinel, or are for its peers.
 const SUBCOMMANDS: &str = "ckquorum get-master-addr-by-name help info-cache master masters myid pending-scripts replicas sentinels slaves";
-/// How long a question waits for an election. Jedis gives up after 2 s.
+/// How long a question waits for an election, or for a new master. Jedis gives up after 2 s.
 const MASTER_WITHIN: Duration = Duration::from_millis(1_500);
 
 /// What a client takes this node for, as far as its commands show. It only moves to a later variant.
@@ -83,13 +83,18 @@ impl RedisConnection {
     pub(super) async fn about_sentinel(&mut self, word: &[u8], rest: &[Bytes]) -> CommandResult {
         self.take_place();
         let server = &self.user.server;
-        let mut views = server.sentinel.view.subscribe();
-        drop(timeout(MASTER_WITHIN, views.wait_for(|view| view.master != RedisMaster::Electing)).await);
-        let view = views.borrow().clone();
+        let word_in_lower_case = word.to_ascii_lowercase();
+        let names_master = matches!(
+            &word_in_lower_case[..],
+            b"get-master-addr-by-name" | b"masters" | b"master" | b"ckquorum"
+        );
+        let confirmed = self.stop.run_until_cancelled(server.sentinel.confirm());
+        let is_confirmed = names_master && timeout(MASTER_WITHIN, confirmed).await == Ok(Some(()));
+        let view = server.sentinel.view.borrow().clone();
         let id = *server.sentinel.node_id.get().ok_or_else(CommandFault::no_leader)?;
-        let address = view.address().ok_or_else(CommandFault::no_leader);
+        let address = view.address().filter(|_| is_confirmed).ok_or_else(CommandFault::no_leader);
         let names = server.settings.master_names.iter().map(String::as_bytes);
-        Ok(match (word.to_ascii_lowercase().as_slice(), rest) {
+        Ok(match (word_in_lower_case.as_slice(), rest) {
             (b"get-master-addr-by-name", [name]) => {
                 let address = address?;
                 server.sentinel.remember(name);
@@ -108,7 +113,7 @@ impl RedisConnection {
             (b"sentinels", [_]) => view.describe_others(),
             (b"replicas" | b"slaves", [_]) | (b"pending-scripts", []) => RedisAnswer::List(Vec::new()),
             (b"myid", []) => RedisAnswer::text(run_id(id)),
-            (b"ckquorum", [_]) => check_quorum(&view),
+            (b"ckquorum", [_]) => check_quorum(address.ok()),
             (b"info-cache", [_, ..]) => {
                 let info =
                     RedisAnswer::List(vec![RedisAnswer::Integer(0), RedisAnswer::text(server::REPLICATION)]);
@@ -126,7 +131,10 @@ impl RedisConnection {
     /// `INFO`. To a client that isn't admitted, the node is only a sentinel.
     pub(super) fn info(&self, sections: &[Bytes]) -> RedisAnswer {
         let server = &self.user.server;
-        let of_sentinel = || server.sentinel.view.borrow().info(&server.settings.master_names);
+        let of_sentinel = || {
+            server.sentinel.question();
+            server.sentinel.view.borrow().info(&server.settings.master_names)
+        };
         RedisAnswer::text(match sections {
             [section] if is(section, "sentinel") => of_sentinel(),
             _ if self.stranger_until.is_none() => server::info(),
@@ -148,14 +156,16 @@ impl RedisConnection {
         self.take_place();
         let server = self.user.server.clone();
         let (views, (name, told)) = (server.sentinel.view.subscribe(), self.discovery.told.clone().unzip());
-        // The leader may have changed since the client asked.
+        // The master may have changed since the client asked.
         let known = told.or_else(|| views.borrow().address().map(str::to_owned));
         let switches = stream::unfold((views, known), |(mut views, old)| async move {
             let changed = views.wait_for(|view| view.address().is_some() && view.address() != old.as_deref());
             let new = changed.await.ok()?.address()?.to_owned();
             Some(((old.unwrap_or_else(|| new.clone()), new.clone()), (views, Some(new))))
         });
+        let listener = server.sentinel.listen();
         let events = switches.flat_map(move |(old, new)| {
+            let _kept_with_stream = &listener;
             let names =
                 name.clone().map_or_else(|| server.sentinel.names(&server.settings), |name| [name].into());
             stream::iter(names).flat_map(move |name| stream::iter(switch_messages(&name, &old, &new)))
@@ -178,8 +188,8 @@ impl RedisConnection {
 }
 
 /// `SENTINEL CKQUORUM`
-fn check_quorum(view: &SentinelView) -> RedisAnswer {
-    if view.address().is_some() {
+fn check_quorum(master: Option<&str>) -> RedisAnswer {
+    if master.is_some() {
         RedisAnswer::status("OK a quorum of the nodes follows a leader")
     } else {
         RedisAnswer::Error("NOQUORUM kunci: this node knows no leader: try another node".into())

@@ -1,4 +1,4 @@
-//! The channels of a sentinel, and the messages that a change of the leader sends on them.
+//! The channels of a sentinel, and the messages that a change of the master sends on them.
 
 use super::host_and_port;
 use crate::redis::glob::Glob;

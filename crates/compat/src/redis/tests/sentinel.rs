@@ -33,6 +33,24 @@ async fn a_question_waits_for_the_election_and_a_subscriber_misses_no_later_lead
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_question_gets_only_a_master_that_was_confirmed_after_it() {
+    const QUESTION: &str = "SENTINEL get-master-addr-by-name m";
+    let node = FakeNode::default();
+    let (server, mut client) = (node.server(), node.connect());
+    let mut questions = server.questions();
+    show(&node, at("a:1"));
+    server.note_confirmed(0);
+
+    client.send(QUESTION).await;
+    let asked = *questions.wait_for(|asked| *asked > 0).await.unwrap();
+    show(&node, at("b:2"));
+    server.note_confirmed(asked);
+
+    assert_eq!(client.answer().await, "*2 b 2");
+    assert!(client.ask(QUESTION).await.starts_with("-LOADING"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_node_without_a_quorum_closes_its_connections_and_turns_new_ones_away() {
     let node = FakeNode::default();
     let (mut idle, mut waiter) = (node.connect(), node.connect());

@@ -1,11 +1,11 @@
-//! Encodes and decodes an entry's provenance, for the audit log: the wall time, then the origin (caller and address) of each
-//! command.
+//! Encodes and decodes an entry's provenance: the wall time, the origin (caller and address) of each command, and the
+//! tickets.
 //!
 //! Commands of one connection follow each other, so a command with the origin of the one before it costs one byte; a
 //! new origin costs 8 bytes for IPv4. Every value has exactly one encoding.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
-use crate::records::entry::Provenance;
+use crate::records::entry::{Provenance, Ticket};
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use kunci_types::{ClientAddress, Origin, WallTime};
@@ -69,6 +69,28 @@ pub(super) fn read(reader: &mut ByteReader<'_>, commands: usize) -> Result<Prove
     Ok(Provenance::new(wall, origins))
 }
 
+pub(super) fn write_tickets(writer: &mut ByteWriter, tickets: &[(usize, Ticket)]) {
+    writer.list(tickets, |writer, (at, ticket)| {
+        writer.count(*at);
+        writer.u64(ticket.issuer);
+        writer.u64(ticket.number);
+    });
+}
+
+pub(super) fn read_tickets(reader: &mut ByteReader<'_>) -> Result<Vec<(usize, Ticket)>, DecodeError> {
+    let tickets = reader.list("tickets", |reader| {
+        let at = reader.u32("the command of a ticket")? as usize;
+        Ok((at, Ticket { issuer: reader.u64("issuer of a ticket")?, number: reader.u64("ticket")? }))
+    })?;
+    if tickets.is_empty() || !tickets.is_sorted_by(|(one, _), (next, _)| one < next) {
+        return Err(DecodeError::Meaningless {
+            what: "an ordered list of tickets",
+            found: tickets.len() as u64,
+        });
+    }
+    Ok(tickets)
+}
+
 impl ByteWriter {
     pub(crate) fn origin(&mut self, origin: &Origin) {
         self.option(origin.caller.as_ref(), |writer, caller| writer.text(caller.as_str()));
@@ -111,5 +133,36 @@ impl ByteReader<'_> {
             });
         }
         Ok(Some(address))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::records::command::Command;
+    use crate::records::entry::Entry;
+    use alloc::vec;
+    use kunci_types::ClusterTime;
+
+    fn entry(wall: Option<WallTime>, places: &[usize]) -> Entry {
+        let tickets = places.iter().map(|at| (*at, Ticket { issuer: 7, number: 100 + *at as u64 })).collect();
+        let provenance = Provenance::new(wall, Vec::new()).with_tickets(tickets);
+        Entry { provenance, ..Entry::new(ClusterTime::START, vec![Command::TakeOver; 3]) }
+    }
+
+    #[test]
+    fn tickets_come_in_front_of_the_bytes_that_an_entry_has_without_them() {
+        for wall in [None, Some(WallTime::from_ms(5))] {
+            let (with, without) = (entry(wall, &[0, 2]), entry(wall, &[]));
+            assert!(with.encode().ends_with(&without.encode()));
+            assert_eq!(Entry::decode(&with.encode()), Ok(with));
+        }
+    }
+
+    #[test]
+    fn tickets_without_a_command_of_their_own_are_refused() {
+        for places in [&[3][..], &[1, 1], &[2, 1]] {
+            assert!(Entry::decode(&entry(None, places).encode()).is_err(), "{places:?}");
+        }
     }
 }

@@ -8,7 +8,7 @@ use crate::http_format::response::HttpRefusal;
 use crate::routing::Routing;
 use crate::routing::context::RoutingContext;
 use crate::routing::link::ForwardFailure;
-use crate::routing::{credentials, late};
+use crate::routing::{credentials, forwarder_term, late};
 use crate::service::CallSource;
 use axum::body::{Body, Bytes};
 use axum::extract::Request;
@@ -74,7 +74,8 @@ struct BatchGroup {
 pub(in crate::routing) struct KeyBatches(Mutex<Vec<(BatchGroup, WaitingRequest)>>);
 
 struct WaitingRequest {
-    request: Bytes,
+    /// Encoded, behind its ticket.
+    request: Vec<u8>,
     from: CallSource,
     /// When the leader has to be reached.
     end: Instant,
@@ -100,7 +101,12 @@ pub(super) async fn forward(
         let group =
             BatchGroup { leader: node_id, client: (size == RequestSize::Medium).then(client), may_be_late };
         let (answer, answered) = oneshot::channel();
-        let waiting = WaitingRequest { request: request.clone(), from: from.clone(), end, answer };
+        let waiting = WaitingRequest {
+            request: forwarder_term::behind_ticket(from.forwarder, &request),
+            from: from.clone(),
+            end,
+            answer,
+        };
         if routing.key_batches.push(group, waiting) == 1 {
             kunci_process::spawn(send_waiting(routing.clone()));
         }
@@ -211,11 +217,12 @@ pub(super) async fn answer(
     let answers =
         requests.into_iter().enumerate().map(|(number, BatchedRequest { client, credentials, request })| {
             let credentials = credentials::of_texts(credentials.iter().map(String::as_str));
+            let (ticket, request) = forwarder_term::split_ticket(request);
             let from = CallSource {
                 address: client.map(ClientAddress::from),
                 credentials,
                 delay: delay.clone(),
-                forwarder,
+                forwarder: forwarder_term::with_ticket(forwarder, ticket),
             };
             let (service, request) = (Arc::clone(&service), bytes.slice_ref(request));
             context.accounts.task(service.payer(&from), async move {

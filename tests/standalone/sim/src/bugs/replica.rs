@@ -79,6 +79,13 @@ pub(super) static ALL: &[InjectedBug] = &[
         begin: || inject_bug(Bug::LateWriteCarriedOut),
     },
     InjectedBug {
+        name: "ticket_overlooked",
+        what: "a node doesn't find a write whose answer was lost in its log, and sends it again",
+        breaks: &["key_written_once"],
+        aim: |plan| (plan.storm, plan.has_keys) = (Duration::from_secs(1), true),
+        begin: || inject_bug(Bug::TicketOverlooked),
+    },
+    InjectedBug {
         name: "link_delay_forgotten",
         what: "the leader counts the delay of a forwarded write only from its arrival",
         breaks: &["s11_late_writes"],

@@ -67,7 +67,7 @@ impl Replica {
         &self,
         command: Command,
     ) -> impl Future<Output = Result<LogAnswer<Reply>, Refusal>> + use<> {
-        let answers = self.enqueue(vec![command], Origin::UNKNOWN);
+        let answers = self.enqueue(vec![command], Origin::UNKNOWN, None);
         async { answers.await.unwrap().answers.pop().unwrap() }
     }
 
