@@ -7,6 +7,7 @@ use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use kunci_api::wire::{Code, Problem};
 use kunci_core::key::{KeyEvent, KeyReply, KeyRequest, KeySelection, KeyView};
+use kunci_process::ClientMemory;
 use kunci_process::stall::InputWatch;
 use kunci_types::{ClientAddress, Credentials, NodeId, RaftTerm, ResourceName, Revision};
 use std::sync::Arc;
@@ -36,6 +37,8 @@ pub struct ProtocolClient {
     pub writes_tls_records: bool,
     /// Tells how long its requests were held up.
     pub input: Option<InputWatch>,
+    /// Its access to the node's memory for clients.
+    pub memory: ClientMemory,
 }
 
 /// A value, or the error that kunci's own protocols would give. Its `applied` says whether anything may have happened.

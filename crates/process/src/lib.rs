@@ -4,7 +4,7 @@
 //! processes on one thread, each with its own clocks and its [`Host`], and the simulator decides when one is paused
 //! or killed. The tasks that a task starts belong to its process.
 //!
-//! The crate also limits the share of a process's resources that one client may take: see [`SharedSlots`].
+//! The crate also limits the share of a process's resources that one client may take: see [`SharedSlots`] and [`MemoryBudget`].
 #![warn(missing_docs)]
 
 pub mod fair;
@@ -19,6 +19,7 @@ mod exit_warning;
 mod host;
 mod inline;
 mod log_throttle;
+mod memory;
 mod moment;
 mod network;
 mod proc_stat;
@@ -39,6 +40,7 @@ pub use host::Randomness;
 pub use host::network::{Arrivals, SimulatedNetwork};
 pub use inline::{poll_tasks_inline, wake_inline};
 pub use log_throttle::LogThrottle;
+pub use memory::{ClientMemory, MemoryBudget, MemoryPool, MemoryUse, NoMemory, Reservation};
 pub use moment::Moment;
 pub use network::{LOOKUP_WITHIN, Listener, Network, listen, timeout_after_lookup};
 pub use proc_stat::ProcStat;

@@ -16,7 +16,9 @@ use futures::future::BoxFuture;
 use kunci_api::wire::Protocol;
 use kunci_api::wire::import::OldSystem;
 use kunci_process::fair::Accounts;
-use kunci_process::{Listener, LogThrottle, SharedSlots, sleep, timeout};
+use kunci_process::{
+    ClientMemory, Listener, LogThrottle, MemoryBudget, MemoryUse, SharedSlots, sleep, timeout,
+};
 use kunci_types::ClientAddress;
 use recognized::Recognized;
 use secured::Secured;
@@ -34,6 +36,8 @@ pub use crate::certificates::client_tls::{ClientTls, ClientTlsFiles};
 const LAST_BYTES_WITHIN: Duration = Duration::from_millis(100);
 /// The most connections that wait for their protocol's server to take them. The server normally takes them at once.
 const HANDED_MAX: usize = 64;
+/// The memory of a connection whose protocol isn't known yet, without TLS.
+const ARRIVAL_BYTES: usize = 8 << 10;
 const WITHOUT_TLS: &str = "it came without TLS, and the node speaks TLS with its clients";
 
 /// Serves the enabled protocols at one address until `stop`, and a moment longer if nobody called [`HttpServer::drain`] before.
@@ -55,7 +59,7 @@ pub fn serve(
         let (to_etcd, from_etcd) = mpsc::channel(HANDED_MAX);
         let (to_zookeeper, from_zookeeper) = mpsc::channel(HANDED_MAX);
         let (routing, routes) = (http.routing(), http.routes());
-        let foreign = ForeignServers::new(&protocols, routing.key_route());
+        let foreign = ForeignServers::new(&protocols, routing.key_route(), &routing.memory);
         routing.arrivals.protocols.get_or_init(|| protocols.open);
         let connections_max = [http.connections_max(), native.connections_max(), foreign.connections_max()];
         let dispatcher = Dispatcher {
@@ -68,6 +72,7 @@ pub fn serve(
             first_bytes_within: http.head_within(),
             stopping: CancellationToken::new(),
             places: SharedSlots::new(connections_max.into_iter().fold(0, usize::saturating_add)),
+            memory: Arc::clone(&routing.memory),
             tls,
             accounts: Arc::clone(&routing.accounts),
             arrivals: Arc::clone(&routing.arrivals),
@@ -101,6 +106,7 @@ struct Dispatcher<S> {
     /// One slot for each connection whose protocol isn't known yet, including during its TLS handshake. So the silent peers of
     /// one address leave slots for others.
     places: Arc<SharedSlots>,
+    memory: Arc<MemoryBudget>,
     tls: Option<ClientTls>,
     accounts: Arc<Accounts>,
     arrivals: Arc<Arrivals>,
@@ -113,16 +119,20 @@ async fn accept(mut accepting: Accepting, dispatcher: Dispatcher<AcceptedStream>
     let tasks = TaskTracker::new();
     let take = |stream: AcceptedStream| {
         let client = stream.peer_address().map(ClientAddress::from);
-        // Without a slot the connection is closed without an error message, because its protocol isn't known.
-        if let Ok(place) = dispatcher.places.take(client) {
+        let memory = dispatcher.memory.of_client(client);
+        // Without room the connection is closed without an error message, because its protocol isn't known.
+        if let Ok(place) = dispatcher.places.take(client)
+            && let Ok(reserved) = memory.reserve(MemoryUse::Arrival, ARRIVAL_BYTES)
+        {
             let dispatcher = Arc::clone(&dispatcher);
             kunci_process::spawn(tasks.track_future(async move {
                 let recognized =
-                    dispatcher.accounts.task(Payer::at(client), dispatcher.recognize(stream)).await;
+                    dispatcher.accounts.task(Payer::at(client), dispatcher.recognize(stream, memory)).await;
                 drop(place);
                 if let Some((protocol, stream)) = recognized {
                     dispatcher.hand_over(protocol, stream).await;
                 }
+                drop(reserved);
             }));
         }
     };
@@ -141,14 +151,14 @@ async fn accept(mut accepting: Accepting, dispatcher: Dispatcher<AcceptedStream>
 
 impl<S: ClientStream> Dispatcher<S> {
     /// Waits until a connection's protocol is known. `None` when that takes too long, or the peer closes it.
-    async fn recognize(&self, stream: S) -> Option<(Protocol, Recognized<S>)> {
+    async fn recognize(&self, stream: S, memory: ClientMemory) -> Option<(Protocol, Recognized<S>)> {
         let stopped = async {
             self.stopping.cancelled().await;
             sleep(LAST_BYTES_WITHIN).await;
         };
         let recognized = tokio::select! {
             biased;
-            recognized = timeout(self.first_bytes_within, self.begin(stream)) => recognized.ok()?,
+            recognized = timeout(self.first_bytes_within, self.begin(stream, memory)) => recognized.ok()?,
             () = stopped => return None,
         };
         recognized.unwrap_or_else(|error| {
@@ -157,13 +167,13 @@ impl<S: ClientStream> Dispatcher<S> {
         })
     }
 
-    async fn begin(&self, stream: S) -> io::Result<Option<(Protocol, Recognized<S>)>> {
-        let mut stream = Recognized::new(Secured::plain(stream));
+    async fn begin(&self, stream: S, memory: ClientMemory) -> io::Result<Option<(Protocol, Recognized<S>)>> {
+        let mut stream = Recognized::new(Secured::plain(stream), memory);
         let Some(protocol) = stream.read_first().await? else { return Ok(None) };
         match (protocol, &self.tls) {
             (Protocol::Tls, Some(tls)) => {
                 let client = stream.peer_address();
-                let secured = stream.secure(tls).await;
+                let secured = Box::pin(stream.secure(tls)).await;
                 match secured.as_ref().map_err(|error| error.get_ref()?.downcast_ref::<rustls::Error>()) {
                     Ok(Some(_)) => {}
                     Ok(None) | Err(None) => self.arrivals.note_tls_check(),

@@ -96,6 +96,8 @@ pub struct HttpLimits {
     pub connections_max: usize,
     /// Open streams of events, those of other members' clients included.
     pub streams_max: usize,
+    /// The memory for the connections, waiters and unfinished requests of all protocols.
+    pub client_bytes_max: usize,
     /// One of this many requests without a client's trace is traced through logs and spans; 0 traces none.
     pub trace_one_in: u64,
 }
@@ -118,6 +120,7 @@ impl Default for HttpLimits {
             renew_many_bytes_max: 1 << 20,
             connections_max: 10_000,
             streams_max: 1_000,
+            client_bytes_max: 640 << 20,
             trace_one_in: 0,
         }
     }
@@ -132,6 +135,7 @@ impl HttpLimits {
             head_bytes_max: self.head_bytes_max,
             body_bytes_max: self.body_bytes_max,
             renew_many_bytes_max: self.renew_many_bytes_max,
+            client_bytes_max: self.client_bytes_max,
             calls_max: self.connections_max,
             trace_one_in: self.trace_one_in,
         }

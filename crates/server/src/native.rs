@@ -13,10 +13,12 @@ mod ends;
 mod lines;
 mod measured;
 mod members;
+mod memory;
 mod order;
 mod output;
 mod proof;
 mod relayed;
+mod waiters;
 
 use crate::credentials::ProofSettings;
 use crate::metrics::ProtocolMeasures;

@@ -14,6 +14,7 @@ mod keys;
 pub(crate) mod late;
 mod link;
 mod matched_route;
+pub(crate) mod memory;
 pub(crate) mod messages;
 pub(crate) mod redirect;
 mod request_id;
@@ -34,7 +35,7 @@ use kunci_api::wire::{Code, Problem};
 use kunci_compat::redis::Subscribers;
 use kunci_process::fair::{self, Accounts};
 use kunci_process::stall::StallClock;
-use kunci_process::{sleep, sleep_until};
+use kunci_process::{MemoryBudget, sleep, sleep_until};
 use kunci_replica::{Member, Position};
 use kunci_types::ReplicationMode;
 use link::LeaderLink;
@@ -63,6 +64,7 @@ pub(crate) struct RoutingLimits {
     /// The most calls in progress on one link.
     pub(crate) calls_max: usize,
     pub(crate) trace_one_in: u64,
+    pub(crate) client_bytes_max: usize,
 }
 
 /// A node's service and its links to other nodes. Clones share their state.
@@ -96,6 +98,8 @@ pub(crate) struct RoutingParts {
     pub(crate) traces: Traces,
     /// The callers' shares of this node's threads.
     pub(crate) accounts: Arc<Accounts>,
+    /// The memory for the clients of all protocols.
+    pub(crate) memory: Arc<MemoryBudget>,
     /// How long this node has stood still.
     pub(crate) stalls: StallClock,
     passed_on: AtomicU64,
@@ -117,6 +121,7 @@ impl Routing {
             stop: CancellationToken::new(),
             traces: Traces::new(limits.trace_one_in),
             accounts: Arc::default(),
+            memory: MemoryBudget::new(limits.client_bytes_max),
             stalls: StallClock::with_delay_max(late::delay_max()),
             passed_on: AtomicU64::new(0),
             limits,

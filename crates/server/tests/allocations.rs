@@ -1,4 +1,4 @@
-//! Counts the allocations that an acquire causes in whole nodes, with their logs and audit logs.
+//! Counts the allocations that an acquire causes in whole nodes, with their logs and audit logs, and the memory of a waiter.
 
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
@@ -8,6 +8,7 @@ use crate::foreign::support::WholeNode;
 use kunci_core::LockTable;
 use kunci_harness::http_node::until;
 use kunci_harness::is_in_own_process;
+use kunci_harness::native_node::Node;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -24,6 +25,7 @@ const ACQUIRES: u64 = CONNECTIONS * LINES * ROUNDS;
 struct Counting;
 
 static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
+static ALLOCATED_BYTES: AtomicU64 = AtomicU64::new(0);
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
@@ -32,11 +34,13 @@ static ALLOCATOR: Counting = Counting;
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         ALLOCATIONS.fetch_add(1, Ordering::Relaxed);
+        ALLOCATED_BYTES.fetch_add(layout.size() as u64, Ordering::Relaxed);
         // SAFETY: the caller keeps the contract of `alloc`, which is the same.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
+        ALLOCATED_BYTES.fetch_sub(layout.size() as u64, Ordering::Relaxed);
         // SAFETY: the caller keeps the contract of `dealloc`, which is the same.
         unsafe { System.dealloc(pointer, layout) }
     }
@@ -113,4 +117,34 @@ async fn an_acquire_allocates_at_most_six_times_on_the_leader_and_twice_on_a_fol
     println!("allocations of an acquire: {leader:.2} on the leader, {follower:.2} on a follower");
     assert!(leader <= 6.0 && follower <= 2.0);
     futures::future::join_all(three.map(WholeNode::stop)).await;
+}
+
+/// This includes its record in the lock table, and its entry in the log's cache.
+#[tokio::test]
+async fn a_native_waiter_takes_at_most_2_kb_at_the_leader() {
+    // These make the ring of events grow to its final size.
+    const FIRST_NAMES: u64 = 2;
+    const NAMES: u64 = 6;
+    const WAITERS: u64 = 1_000;
+    if !is_in_own_process() {
+        return;
+    }
+    let node = Node::start().await;
+    let (mut clients, mut before) = (Vec::new(), 0);
+    for name in 0..FIRST_NAMES + NAMES {
+        if name == FIRST_NAMES {
+            before = ALLOCATED_BYTES.load(Ordering::Relaxed);
+        }
+        let mut client = node.connect().await;
+        client.ask(&format!("A orders/{name} 600 try req=first")).await;
+        let waits: Vec<String> =
+            (0..WAITERS).map(|tag| format!("A orders/{name} 30 600 req={tag:022} #{tag}")).collect();
+        let held = client.ask(&format!("{}\nA orders/{name} 30 try req=last", waits.join("\n"))).await;
+        assert!(held.contains(&format!(" queue={WAITERS} ")), "{held}");
+        clients.push(client);
+    }
+    let bytes = (ALLOCATED_BYTES.load(Ordering::Relaxed) - before) / (NAMES * WAITERS);
+    println!("a waiter takes {bytes} bytes");
+    assert!(bytes <= 2_000, "a waiter takes {bytes} bytes");
+    node.stop().await;
 }

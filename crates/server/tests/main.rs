@@ -2,6 +2,7 @@
 
 mod allocations;
 mod cells;
+mod client_memory;
 mod clients;
 mod forced;
 mod foreign;

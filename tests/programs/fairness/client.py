@@ -20,7 +20,9 @@ CONNECTIONS: dict[Wire, type[Connection]] = {
     "word": Word,
 }
 # How each protocol tells a caller that it asks for too much at once.
-OVERLOADED = re.compile(r'503 .*"code":"overloaded"|E .* code=overloaded|-LOADING|-TRYAGAIN|.*etcdserver: too many requests|-7 ')
+OVERLOADED = re.compile(
+    r'503 .*"code":"overloaded"|E .* code=overloaded|-LOADING|-TRYAGAIN|.*etcdserver: too many requests|.*client_bytes_max|-7 '
+)
 numbers = itertools.count(1)
 
 

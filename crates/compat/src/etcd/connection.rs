@@ -79,7 +79,7 @@ pub(crate) async fn serve(node: &Arc<dyn ProtocolNode>, stream: BoxedStream, pee
         biased;
         () = peer.overdrawn.cancelled() => {
             let client = peer.client.address.map(tracing::field::display);
-            tracing::warn!(client, HELD_BYTES_MAX, "an etcd client doesn't read its answers: it is cut off");
+            tracing::warn!(client, HELD_BYTES_MAX, "an etcd client doesn't read its answers, or the node has no memory for them: it is cut off");
             return;
         }
         served = served => {

@@ -22,8 +22,11 @@ use crate::redis::answer::RedisAnswer;
 use crate::redis::command::{Effect, KeyCommand};
 use crate::redis::decide::{Decided, KeyUser, OutcomeLost};
 use crate::redis::fault::{CommandFault, CommandResult, shown};
+use crate::redis::frame::bytes_of;
 use crate::redis::job::KeyJob;
-use crate::redis::limits::{ADMITTED_WITHIN, BATCH_MAX, COMMAND, STRANGERS_COMMAND, TURNED_AWAY_WITHIN};
+use crate::redis::limits::{
+    ADMITTED_WITHIN, BATCH_MAX, COMMAND, STRANGERS_COMMAND, TURNED_AWAY_WITHIN, WATCHED_MAX,
+};
 use crate::redis::names::RedisDatabase;
 use crate::redis::script::{OwnScripts, ScriptAccess};
 use bytes::Bytes;
@@ -32,7 +35,7 @@ use discovery::{Discovery, UsedAs};
 use futures::future::OptionFuture;
 use kunci_api::wire::Problem;
 use kunci_process::stall::InputWatch;
-use kunci_process::{BoxedStream, fair};
+use kunci_process::{BoxedStream, MemoryUse, NoMemory, Reservation, fair};
 use multi::MultiState;
 use pushes::Pushes;
 use std::convert::Infallible;
@@ -41,6 +44,13 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracking::Tracking;
 use wire::RespWire;
+
+/// What a key of `WATCH` takes beside its name.
+const WATCHED_KEY_BYTES: usize = 1 << 10;
+/// The keys of `WATCH` that are part of what a connection costs.
+const WATCHED_BYTES_ALLOWED: usize = 4 << 10;
+/// What the most keys of `WATCH` take. A key that is watched again takes no more.
+const WATCHED_BYTES_MAX: usize = WATCHED_MAX * 2 * WATCHED_KEY_BYTES;
 
 /// Why a connection ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,6 +94,12 @@ impl From<CommandFault> for Unanswered {
     }
 }
 
+impl From<NoMemory> for CommandFault {
+    fn from(why: NoMemory) -> Self {
+        Self::Refused(format!("OOM kunci: {why}"))
+    }
+}
+
 impl From<Hangup> for Unanswered {
     fn from(hangup: Hangup) -> Self {
         Self::Hangup(hangup)
@@ -112,6 +128,8 @@ pub(crate) struct RedisConnection {
     /// The commands that have arrived and aren't decided yet, in order.
     jobs: Vec<KeyJob>,
     multi: MultiState,
+    /// The size of the keys of `WATCH`, and their memory.
+    watched: (usize, Reservation),
     subscriptions: Subscriptions,
     tracking: Option<Tracking>,
     pushes: Pushes,
@@ -130,13 +148,14 @@ impl RedisConnection {
         let (keys, owner) = (server.node.keys_for(&client, None), greeting::owner(&client, None));
         Self {
             id: server.next_connection_id(),
-            wire: RespWire::new(stream),
+            wire: RespWire::new(stream, &client.memory),
             name: None,
             stranger_until: Some(kunci_process::now() + ADMITTED_WITHIN),
             wrong_tokens: 0,
-            scripts: OwnScripts::new(server.scripts.clone()),
+            scripts: OwnScripts::new(server.scripts.clone(), &client.memory),
             jobs: Vec::new(),
             multi: MultiState::default(),
+            watched: (0, client.memory.reservation(MemoryUse::Wait, WATCHED_BYTES_ALLOWED)),
             subscriptions: Subscriptions::default(),
             tracking: None,
             pushes: Pushes::default(),
@@ -233,8 +252,10 @@ impl RedisConnection {
         loop {
             fair::yield_if_due().await;
             let limits = if self.update_admission() { COMMAND } else { STRANGERS_COMMAND };
-            match self.wire.next_command(limits) {
-                Ok(Some(words)) => self.take(words).await?,
+            self.forget_decided();
+            match self.wire.next_command(limits, self.multi.is_open()) {
+                Ok(Some(Ok(words))) => self.take(words).await?,
+                Ok(Some(Err(why))) => self.refuse(why),
                 Ok(None) => break,
                 Err(bad) => {
                     self.decide_jobs().await?;
@@ -248,8 +269,39 @@ impl RedisConnection {
             self.wire.flush_if_much().await?;
         }
         self.decide_jobs().await?;
+        self.forget_decided();
         self.deliver_ready_pushes()?;
         self.wire.flush().await
+    }
+
+    /// Gives back the memory of the commands so far, unless some are undecided.
+    fn forget_decided(&mut self) {
+        if self.jobs.is_empty() && !self.multi.is_open() {
+            self.wire.forget_commands();
+        }
+    }
+
+    /// Answers, in its order, a command that was dropped for lack of memory.
+    fn refuse(&mut self, why: NoMemory) {
+        if !self.multi.is_open() {
+            self.jobs.push(KeyJob::Failed(why.into()));
+        } else if let Err(fault) = self.multi.queue(Err(why.into()), 0) {
+            self.wire.answer(&fault.into());
+        }
+    }
+
+    /// Counts the keys of a `WATCH`, or gives their memory back with the command that ends it.
+    fn count_watched(&mut self, name: &[u8], words: &[Bytes]) -> CommandResult<()> {
+        let bytes = match (name, words, self.multi.is_open()) {
+            (b"watch", _, false) => {
+                WATCHED_BYTES_MAX.min(self.watched.0 + bytes_of(words) + WATCHED_KEY_BYTES * words.len())
+            }
+            (b"exec" | b"discard", [], true) | (b"unwatch" | b"reset", [], _) => 0,
+            _ => return Ok(()),
+        };
+        self.watched.1.try_resize(bytes)?;
+        self.watched.0 = bytes;
+        Ok(())
     }
 
     /// An idle connection stays open, because its client may hold a lock and be unable to reconnect. TCP's keepalive finds dead ones.
@@ -365,6 +417,7 @@ impl RedisConnection {
 
     /// Carries out a command of the connection. Those that write their answers themselves give `None`.
     async fn carry_out(&mut self, name: &[u8], words: &[Bytes]) -> Served<Option<RedisAnswer>> {
+        self.count_watched(name, words)?;
         Ok(Some(match (name, words) {
             (b"auth", [token] | [_, token]) => self.authenticate(token).await?,
             (b"hello", _) => self.hello(words).await?,

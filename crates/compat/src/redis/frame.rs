@@ -12,6 +12,8 @@ const HEADER_BYTES_MAX: usize = 16;
 const SHARED_BYTES: usize = 512;
 /// The most words for which room is made before they arrive.
 const RESERVED_WORDS_MAX: usize = 10;
+/// What a word takes beside its bytes.
+const WORD_BYTES: usize = 2 * size_of::<Bytes>();
 
 /// Why no more commands can be read from a connection.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -37,6 +39,15 @@ pub(crate) struct RespReader {
     /// How many words are still to come.
     missing: usize,
     bytes: usize,
+    /// The length of the word whose bytes are awaited.
+    awaited: usize,
+    /// While the command is skipped: how many bytes of its current word are still to come.
+    skipped: Option<usize>,
+}
+
+/// The memory of a command's words.
+pub(crate) fn bytes_of(words: &[Bytes]) -> usize {
+    words.iter().map(|word| WORD_BYTES + word.len()).sum()
 }
 
 impl RespReader {
@@ -46,6 +57,9 @@ impl RespReader {
         input: &mut BytesMut,
         size: CommandSize,
     ) -> Result<Option<Vec<Bytes>>, BadFrame> {
+        if !self.skip(input, size)? {
+            return Ok(None);
+        }
         if self.missing == 0 {
             let Some((count, header_bytes)) = header(input, b'*')? else { return Ok(None) };
             if !(1..=size.words_max).contains(&count) {
@@ -64,8 +78,11 @@ impl RespReader {
             }
             let end = start + length;
             match input.get(end..end + 2) {
-                None => return Ok(None),
-                Some(b"\r\n") => {}
+                None => {
+                    self.awaited = length;
+                    return Ok(None);
+                }
+                Some(b"\r\n") => self.awaited = 0,
                 Some(_) => return Err(BadFrame::End),
             }
             self.push_word(&input[start..end]);
@@ -74,6 +91,47 @@ impl RespReader {
             self.bytes += length;
         }
         Ok(Some(std::mem::take(&mut self.words)))
+    }
+
+    /// The memory that the incomplete command has announced.
+    pub(crate) fn announced_bytes(&self) -> usize {
+        if self.missing == 0 || self.is_skipping() {
+            return 0;
+        }
+        self.bytes + self.awaited + WORD_BYTES * self.words.len()
+    }
+
+    /// Drops the incomplete command, and the rest of it when that arrives.
+    pub(crate) fn skip_command(&mut self) {
+        (self.words, self.awaited, self.skipped) = (Vec::new(), 0, Some(0));
+    }
+
+    /// Whether the rest of a dropped command is still to come.
+    pub(crate) fn is_skipping(&self) -> bool {
+        self.skipped.is_some()
+    }
+
+    /// Discards what has arrived of a dropped command, and says whether that was all.
+    fn skip(&mut self, input: &mut BytesMut, size: CommandSize) -> Result<bool, BadFrame> {
+        while let Some(skipped) = &mut self.skipped {
+            let count = input.len().min(*skipped);
+            input.advance(count);
+            *skipped -= count;
+            match (*skipped, self.missing) {
+                (1.., _) => return Ok(false),
+                (0, 0) => self.skipped = None,
+                (0, _) => {
+                    let Some((length, start)) = header(input, b'$')? else { return Ok(false) };
+                    self.bytes = self.bytes.saturating_add(length);
+                    if self.bytes > size.bytes_max {
+                        return Err(BadFrame::Large { max: size.bytes_max });
+                    }
+                    *skipped = start + length + 2;
+                    self.missing -= 1;
+                }
+            }
+        }
+        Ok(true)
     }
 
     fn push_word(&mut self, word: &[u8]) {
@@ -89,7 +147,7 @@ impl RespReader {
 
     /// Whether a command has begun.
     pub(crate) fn is_within_command(&self) -> bool {
-        self.missing > 0
+        self.missing > 0 || self.is_skipping()
     }
 }
 
@@ -133,6 +191,23 @@ mod tests {
             }
             assert_eq!(read, [[&b"GET"[..], b"\r\n*\xff"], [b"ECHO", b""]]);
             assert!(input.is_empty() && !reader.is_within_command());
+        }
+    }
+
+    #[test]
+    fn the_command_after_a_skipped_one_is_read_wherever_their_bytes_are_cut() {
+        let rest = b"\r\n*1\r\n\r\n$2\r\nNX\r\n*1\r\n$4\r\nPING\r\n";
+        for piece in 1..=rest.len() {
+            let (mut reader, mut read) = (RespReader::default(), Vec::new());
+            let mut input = BytesMut::from(&b"*3\r\n$3\r\nSET\r\n$7\r\na"[..]);
+            assert_eq!(reader.next(&mut input, COMMAND), Ok(None));
+            assert_eq!(reader.announced_bytes(), 3 + 7 + WORD_BYTES);
+            reader.skip_command();
+            for piece in rest.chunks(piece) {
+                input.extend_from_slice(piece);
+                read.extend(reader.next(&mut input, COMMAND).unwrap());
+            }
+            assert_eq!(read, [[&b"PING"[..]]]);
         }
     }
 

@@ -34,7 +34,7 @@ pub(super) async fn serve(
     client: ProtocolClient,
     stop: CancellationToken,
 ) {
-    let (server, client, mut stream) = (&server, &client, JuteStream::new(stream));
+    let (server, client, mut stream) = (&server, &client, JuteStream::new(stream, &client.memory));
     let opened_at = now();
     let deadline = opened_at + HANDSHAKE_WITHIN;
     if stop.run_until_cancelled(four_letters::answer(server, client, &mut stream, deadline)).await

@@ -4,7 +4,9 @@ use super::fault::{Rejection, Served};
 use super::request::JuteFrame;
 use super::response::put_code;
 use bytes::{Buf as _, BytesMut};
-use kunci_process::{BoxedStream, now, sleep_until, timeout_at};
+use kunci_process::{
+    BoxedStream, ClientMemory, MemoryUse, NoMemory, Reservation, now, sleep_until, timeout_at,
+};
 use kunci_types::Revision;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -17,8 +19,10 @@ const SKIPPED_BYTES_MAX: usize = 4 << 20;
 /// A request's number and its operation.
 const HEADER_BYTES: usize = 8;
 const READ_BYTES: usize = 4 << 10;
-/// Larger buffers are freed once they are empty.
-const KEPT_BYTES_MAX: usize = 16 << 10;
+/// A buffer keeps about this size, and is part of what its connection costs.
+const KEPT_BYTES_MAX: usize = 4 << 10;
+/// A frame takes so many times its length: in a buffer that grows by doubling, and as the requests that it becomes.
+const FRAME_COPIES: usize = 4;
 
 /// A client that keeps being refused is read once in this time. Some recipes repeat a refused request at once, and for ever.
 pub(super) const REFUSAL_PAUSE: Duration = Duration::from_millis(100);
@@ -30,6 +34,8 @@ const PAUSES_SPARED: u32 = 10;
 pub(super) struct JuteInput {
     pub(super) bytes: BytesMut,
     to_skip: usize,
+    /// The length of the frame that has arrived in part.
+    awaited: usize,
 }
 
 impl JuteInput {
@@ -46,8 +52,10 @@ impl JuteInput {
         };
         let kept = if length > bytes_max { HEADER_BYTES } else { length };
         if self.bytes.len() < 4 + kept {
+            self.awaited = kept;
             return Ok(None);
         }
+        self.awaited = 0;
         self.bytes.advance(4);
         self.to_skip = length - kept;
         Ok(Some(JuteFrame { bytes: self.bytes.split_to(kept), length }))
@@ -66,10 +74,12 @@ pub(super) struct JuteStream {
     pub(super) has_refused: bool,
     /// When the pauses would end if none were spared.
     paused_until: Instant,
+    input_memory: Reservation,
+    output_memory: Reservation,
 }
 
 impl JuteStream {
-    pub(super) fn new(stream: BoxedStream) -> Self {
+    pub(super) fn new(stream: BoxedStream, memory: &ClientMemory) -> Self {
         Self {
             stream,
             input: JuteInput::default(),
@@ -77,6 +87,8 @@ impl JuteStream {
             writes_each_frame: false,
             has_refused: false,
             paused_until: now(),
+            input_memory: memory.reservation(MemoryUse::Request, FRAME_COPIES * KEPT_BYTES_MAX),
+            output_memory: memory.reservation(MemoryUse::Request, KEPT_BYTES_MAX),
         }
     }
 
@@ -89,9 +101,12 @@ impl JuteStream {
         if self.paused_until > now() + spared {
             sleep_until(self.paused_until - spared).await;
         }
+        self.input_memory.try_resize(FRAME_COPIES * self.input.awaited).map_err(without_memory)?;
+        // Notifications may wait for the client's next ping.
+        self.output_memory.try_resize(self.output.capacity()).map_err(without_memory)?;
         let bytes = &mut self.input.bytes;
-        if bytes.is_empty() && bytes.try_reclaim(KEPT_BYTES_MAX + 1) {
-            *bytes = BytesMut::new();
+        if bytes.len() < KEPT_BYTES_MAX && bytes.try_reclaim(2 * KEPT_BYTES_MAX + 1) {
+            *bytes = BytesMut::from(&bytes[..]);
         }
         bytes.reserve(READ_BYTES);
         match timeout_at(deadline, self.stream.read_buf(bytes)).await {
@@ -127,23 +142,44 @@ impl JuteStream {
         if now() >= deadline {
             return Err(late());
         }
-        let written = timeout_at(deadline, self.write_output()).await;
+        // This runs only if the socket is full.
+        let patience = async {
+            self.output_memory.try_resize(self.output.capacity()).map_err(without_memory)?;
+            sleep_until(deadline).await;
+            Err(late())
+        };
+        let written = tokio::select! {
+            biased;
+            written = Self::write_frames(&mut self.stream, &self.output, self.writes_each_frame) => {
+                written.map_err(|_| Rejection::QUIET_END)
+            }
+            rejected = patience => rejected,
+        };
         self.output.clear();
         self.output.shrink_to(KEPT_BYTES_MAX);
-        written.map_err(|_| late())?.map_err(|_| Rejection::QUIET_END)
+        self.output_memory.resize(0);
+        written
     }
 
-    async fn write_output(&mut self) -> std::io::Result<()> {
-        let mut rest = self.output.as_slice();
-        while self.writes_each_frame
+    async fn write_frames(
+        stream: &mut BoxedStream,
+        mut rest: &[u8],
+        writes_each_frame: bool,
+    ) -> std::io::Result<()> {
+        while writes_each_frame
             && let Some(length) = rest.first_chunk().copied().map(u32::from_be_bytes)
             && let Some((frame, later)) = rest.split_at_checked(4 + length as usize)
         {
-            self.stream.write_all(frame).await?;
+            stream.write_all(frame).await?;
             rest = later;
         }
-        self.stream.write_all(rest).await
+        stream.write_all(rest).await
     }
+}
+
+/// The protocol has no error for this. The client connects again, and keeps its session.
+fn without_memory(why: NoMemory) -> Rejection {
+    Rejection::closing("memory", why.to_string())
 }
 
 #[cfg(test)]
@@ -154,7 +190,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_client_that_keeps_being_refused_is_read_ten_times_a_second() {
         let (mut client, node) = tokio::io::duplex(64);
-        let (mut stream, began) = (JuteStream::new(Box::new(node)), now());
+        let (mut stream, began) = (JuteStream::new(Box::new(node), &ClientMemory::default()), now());
         let (refusal, deadline) =
             (Rejection::new(KeeperCode::ApiError, "", ""), began + Duration::from_secs(60));
         for round in 1..=30_u32 {

@@ -16,6 +16,7 @@ use kunci_core::reply::{AcquireReply, DetachReply, Grant, Reply};
 use kunci_process::{sleep, timeout};
 use kunci_types::Attempt;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 /// How long a call waits for its answer once it knows that its request has ended.
@@ -74,13 +75,20 @@ impl Drop for UndeliveredGrant {
 }
 
 impl QueuedCall {
+    /// Ready once the request has its answer, or this node can't give it any more. [`Self::answer`] then gives the decision.
+    pub fn poll_ended(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let waiting = self.0.as_mut().and_then(|state| state.waiting.as_mut());
+        waiting.map_or(Poll::Ready(()), |waiting| waiting.poll_ended(cx))
+    }
+
     /// Waits for the answer for at most `hold`. The result is never [`Decision::Queued`].
     pub async fn answer(mut self, hold: Duration) -> Decision {
         let Some(state) = &mut self.0 else { return Decision::Undecided(Refusal::OutcomeUnknown) };
         let decision = match timeout(hold, state.answered()).await {
             Ok(Some(decision)) => decision,
-            Ok(None) => state.end_with_term().await,
-            Err(_) => state.send_away().await,
+            // These are boxed, so that a call needs no room for them while it waits.
+            Ok(None) => Box::pin(state.end_with_term()).await,
+            Err(_) => Box::pin(state.send_away()).await,
         };
         self.0 = None;
         decision
@@ -144,9 +152,12 @@ impl QueuedState {
     /// Cleans up after a client that is gone. If this node doesn't lead any more, the next leader detaches the waiters that
     /// don't call again.
     async fn leave_queue(self) {
-        let detached = self.id.detach(Departure::Lost).await;
+        let is_granted = matches!(
+            self.id.detach(Departure::Lost).await,
+            Ok(LogAnswer { value: Reply::Detach(DetachReply::Granted(_)), .. })
+        );
         drop(self.waiting);
-        if let Ok(LogAnswer { value: Reply::Detach(DetachReply::Granted(_)), .. }) = detached {
+        if is_granted {
             self.id.abandon().await;
         }
     }
@@ -177,8 +188,8 @@ impl CallId {
     }
 
     async fn detach(&self, departure: Departure) -> Result<LogAnswer<Reply>, Refusal> {
-        let detach = Detach { request: self.request.clone(), attempt: self.attempt, departure };
-        self.propose_surely(Command::Detach(detach)).await
+        let detach = || Detach { request: self.request.clone(), attempt: self.attempt, departure };
+        self.propose_surely(|| Command::Detach(detach())).await
     }
 
     /// Abandons an undelivered grant after the waiter grace. The lock table refuses this if the client has called again
@@ -186,19 +197,21 @@ impl CallId {
     async fn abandon(self) {
         let grace_ms = self.replica.parts.machine.view(|state| state.table.policy().waiter_grace_ms);
         sleep(Duration::from_millis(grace_ms)).await;
-        let abandon = Abandon { request: self.request.clone(), attempt: self.attempt };
-        drop(self.propose_surely(Command::Abandon(abandon)).await);
+        let abandon = || Abandon { request: self.request.clone(), attempt: self.attempt };
+        drop(self.propose_surely(|| Command::Abandon(abandon())).await);
     }
 
     /// Proposes a command, and again while the node is overloaded or handing leadership over, so that no waiter or
     /// grant of an ended call is forgotten. Once this node doesn't lead any more, the next leader takes care of them.
-    async fn propose_surely(&self, command: Command) -> Result<LogAnswer<Reply>, Refusal> {
+    async fn propose_surely(&self, command: impl Fn() -> Command) -> Result<LogAnswer<Reply>, Refusal> {
         loop {
-            match self.replica.propose(command.clone()).await {
-                Err(Refusal::Overloaded) => sleep(AGAIN_AFTER).await,
-                Err(Refusal::NoLeader) if self.phase() != LeaderPhase::NotLeading => sleep(AGAIN_AFTER).await,
+            // All waiters may leave at once, and those for which the log has no room yet must stay small.
+            match Box::pin(self.replica.propose(command())).await {
+                Err(Refusal::Overloaded) => {}
+                Err(Refusal::NoLeader) if self.phase() != LeaderPhase::NotLeading => {}
                 decided => return decided,
             }
+            sleep(AGAIN_AFTER).await;
         }
     }
 }

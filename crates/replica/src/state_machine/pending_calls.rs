@@ -7,10 +7,17 @@ use kunci_core::command::Command;
 use kunci_core::reply::{AcquireReply, Placed, Reply, WaiterAnswer};
 use kunci_types::{Attempt, ClusterTime, LogIndex};
 use std::collections::HashMap;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
 use tokio::sync::oneshot;
 
-type Calls = HashMap<Attempt, oneshot::Sender<LogAnswer<AcquireReply>>>;
+/// A map with room for this many calls isn't shrunk.
+const ROOM_KEPT: usize = 4_096;
+
+/// An answer is boxed, because a call has room for it during its whole wait.
+type BoxedAnswer = Box<LogAnswer<AcquireReply>>;
+type Calls = HashMap<Attempt, oneshot::Sender<BoxedAnswer>>;
 
 /// The waiting calls of this node.
 #[derive(Debug, Default)]
@@ -22,7 +29,13 @@ pub(crate) struct PendingCalls {
 pub(crate) struct WaitingCall {
     calls: Arc<PendingCalls>,
     attempt: Attempt,
-    answer: oneshot::Receiver<LogAnswer<AcquireReply>>,
+    answer: AwaitedAnswer,
+}
+
+enum AwaitedAnswer {
+    Pending(oneshot::Receiver<BoxedAnswer>),
+    /// `None` if the call was ended without an answer, or the answer has been taken.
+    Ended(Option<BoxedAnswer>),
 }
 
 impl PendingCalls {
@@ -43,7 +56,7 @@ impl PendingCalls {
     fn register(self: &Arc<Self>, attempt: Attempt) -> WaitingCall {
         let (sender, answer) = oneshot::channel();
         self.calls().insert(attempt, sender);
-        WaitingCall { calls: Arc::clone(self), attempt, answer }
+        WaitingCall { calls: Arc::clone(self), attempt, answer: AwaitedAnswer::Pending(answer) }
     }
 
     /// Gives answers to the calls that wait for them here.
@@ -55,7 +68,7 @@ impl PendingCalls {
         for WaiterAnswer { attempt, reply } in answers {
             let Some(call) = calls.remove(&attempt) else { continue };
             // If the call has just been dropped, its cleanup learns the outcome itself (see `call`).
-            drop(call.send(LogAnswer::placed(index, now, reply)));
+            drop(call.send(Box::new(LogAnswer::placed(index, now, reply))));
         }
     }
 
@@ -77,17 +90,34 @@ impl PendingCalls {
 impl WaitingCall {
     /// Waits for the answer; `None` when the call was ended without one. Safe to drop while it waits.
     pub(crate) async fn answer(&mut self) -> Option<LogAnswer<AcquireReply>> {
-        (&mut self.answer).await.ok()
+        std::future::poll_fn(|cx| self.poll_ended(cx)).await;
+        self.try_answer()
+    }
+
+    /// Ready once [`Self::answer`] needn't wait.
+    pub(crate) fn poll_ended(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if let AwaitedAnswer::Pending(answer) = &mut self.answer {
+            self.answer = AwaitedAnswer::Ended(ready!(Pin::new(answer).poll(cx)).ok());
+        }
+        Poll::Ready(())
     }
 
     /// The answer, if it has come.
     pub(crate) fn try_answer(&mut self) -> Option<LogAnswer<AcquireReply>> {
-        self.answer.try_recv().ok()
+        let answer = match &mut self.answer {
+            AwaitedAnswer::Pending(answer) => answer.try_recv().ok(),
+            AwaitedAnswer::Ended(answer) => answer.take(),
+        };
+        answer.map(|answer| *answer)
     }
 
     /// Ends the call, unless its answer has come.
     pub(crate) fn end(&self) {
-        self.calls.calls().remove(&self.attempt);
+        let mut calls = self.calls.calls();
+        calls.remove(&self.attempt);
+        if calls.capacity() > ROOM_KEPT.max(8 * calls.len()) {
+            calls.shrink_to_fit();
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use super::secured::Secured;
 use crate::certificates::client_tls::ClientTls;
 use crate::net::streams::ClientStream;
 use kunci_api::wire::{FIRST_BYTES_MAX, Protocol};
+use kunci_process::ClientMemory;
 use kunci_process::stall::InputWatch;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind, IoSlice};
@@ -14,6 +15,7 @@ use std::task::{Context, Poll};
 /// A connection, and the bytes that were read from it.
 pub(crate) struct Recognized<S> {
     stream: Secured<S>,
+    memory: ClientMemory,
     first: [u8; FIRST_BYTES_MAX],
     read: usize,
     /// How many of those bytes the protocol's server has read again. Only one task reads.
@@ -21,8 +23,8 @@ pub(crate) struct Recognized<S> {
 }
 
 impl<S: ClientStream> Recognized<S> {
-    pub(super) fn new(stream: Secured<S>) -> Self {
-        Self { stream, first: [0; FIRST_BYTES_MAX], read: 0, taken: AtomicUsize::new(0) }
+    pub(super) fn new(stream: Secured<S>, memory: ClientMemory) -> Self {
+        Self { stream, memory, first: [0; FIRST_BYTES_MAX], read: 0, taken: AtomicUsize::new(0) }
     }
 
     /// Reads until the protocol is clear. `None` when the connection ends before that.
@@ -44,9 +46,11 @@ impl<S: ClientStream> Recognized<S> {
     /// Performs the TLS handshake on a connection that began with one, and returns the protocol inside. `None` when the
     /// connection ends before that.
     pub(super) async fn secure(self, tls: &ClientTls) -> io::Result<Option<(Protocol, Self)>> {
-        let (stream, protocol) =
-            self.stream.shake_hands(tls, self.first.get(..self.read).unwrap_or_default()).await?;
-        let mut stream = Self::new(stream);
+        let (stream, protocol) = self
+            .stream
+            .shake_hands(tls, self.first.get(..self.read).unwrap_or_default(), &self.memory)
+            .await?;
+        let mut stream = Self::new(stream, self.memory);
         let protocol = match protocol {
             Some(protocol) => Some(protocol),
             None => stream.read_first().await?,
@@ -81,6 +85,10 @@ impl<S: ClientStream> ClientStream for Recognized<S> {
 
     fn identities(&self) -> &[String] {
         self.stream.identities()
+    }
+
+    fn memory(&self) -> ClientMemory {
+        self.memory.clone()
     }
 
     fn has_tls(&self) -> bool {

@@ -2,11 +2,12 @@
 
 use super::Protocol;
 use crate::certificates::client_tls::{ClientTls, TlsChanges, asked_for};
+use crate::net::accept::TLS_BYTES;
 use crate::net::streams::{ClientStream, close};
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, MaybeDone, maybe_done};
-use kunci_process::sleep;
 use kunci_process::stall::InputWatch;
+use kunci_process::{ClientMemory, MemoryUse, sleep};
 use kunci_tls::{ends_at, identities};
 use rustls::ServerConnection;
 use rustls::pki_types::CertificateDer;
@@ -21,7 +22,8 @@ use std::time::Duration;
 /// A stream, and TLS over it if there is any.
 pub(crate) struct Secured<S> {
     stream: S,
-    tls: Option<Mutex<TlsState>>,
+    /// Boxed, because a stream is moved through several futures, each of which keeps room for it.
+    tls: Option<Box<Mutex<TlsState>>>,
     /// The names in the client's certificate.
     identities: Vec<String>,
 }
@@ -54,13 +56,14 @@ impl<S: ClientStream> Secured<S> {
         self,
         tls: &ClientTls,
         first: &[u8],
+        memory: &ClientMemory,
     ) -> io::Result<(Self, Option<Protocol>)> {
         let changes = tls.changes();
         let session = tls.session().map_err(io::Error::other)?;
         let mut state = TlsState { session, unread: 0, peer_has_closed: false, under_way: 0, ends: None };
         let mut first = first;
         state.session.read_tls(&mut first)?;
-        if let Err(error) = state.agree(&self.stream).await {
+        if let Err(error) = state.agree(&self.stream, memory).await {
             // Closing with unread input would reset the connection, and the client would lose the alert.
             close(&self.stream).await;
             return Err(error);
@@ -70,7 +73,7 @@ impl<S: ClientStream> Secured<S> {
         let identities = certificate.map(identities).unwrap_or_default();
         let chain = state.session.peer_certificates().map(<[_]>::to_vec);
         state.ends = chain.map(|chain| Box::pin(maybe_done(certificate_ends(chain, changes).boxed())));
-        Ok((Self { stream: self.stream, tls: Some(Mutex::new(state)), identities }, protocol))
+        Ok((Self { stream: self.stream, tls: Some(Box::new(Mutex::new(state))), identities }, protocol))
     }
 
     /// Fails once the client's certificate has expired or is no longer trusted.
@@ -101,7 +104,9 @@ async fn certificate_ends(chain: Vec<CertificateDer<'static>>, changes: TlsChang
 
 impl TlsState {
     /// Processes the bytes that were read, and continues until the handshake is complete.
-    async fn agree(&mut self, stream: &impl ClientStream) -> io::Result<()> {
+    async fn agree(&mut self, stream: &impl ClientStream, memory: &ClientMemory) -> io::Result<()> {
+        let mut bytes = TLS_BYTES;
+        let mut reserved = memory.reserve(MemoryUse::Arrival, bytes).map_err(io::Error::other)?;
         self.take_packets(stream)?;
         while self.session.is_handshaking() || self.session.wants_write() {
             match self.flush(stream) {
@@ -118,7 +123,10 @@ impl TlsState {
             match self.receive(stream) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
-                received => drop(received?),
+                received => {
+                    bytes += received?;
+                    reserved.try_resize(bytes).map_err(io::Error::other)?;
+                }
             }
         }
         Ok(())
@@ -328,7 +336,9 @@ mod tests {
             async {
                 // As a node does. Without a first byte, the session would take the stream for ended.
                 let first = tokio::io::AsyncReadExt::read_u8(&mut accepted).await.unwrap();
-                Secured::plain(AcceptedStream::from(accepted)).shake_hands(&tls, &[first]).await
+                Secured::plain(AcceptedStream::from(accepted))
+                    .shake_hands(&tls, &[first], &ClientMemory::default())
+                    .await
             },
             connector.connect(ServerName::try_from("localhost").unwrap(), stream),
         );

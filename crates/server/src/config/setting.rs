@@ -127,11 +127,12 @@ pub enum Setting {
     ZooKeeperLocalReads,
     /// The most commands that may wait to be put into a log entry.
     QueuedCommandsMax,
+    ClientBytesMax,
 }
 
 impl Setting {
     /// Every setting, in the order in which they are shown.
-    pub const ALL: [Self; 59] = [
+    pub const ALL: [Self; 60] = [
         Self::Data,
         Self::Listen,
         Self::Peer,
@@ -191,6 +192,7 @@ impl Setting {
         Self::ZooKeeperConnectionsMax,
         Self::ZooKeeperLocalReads,
         Self::QueuedCommandsMax,
+        Self::ClientBytesMax,
     ];
 
     /// Its name, as the file spells it.

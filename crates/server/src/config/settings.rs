@@ -353,6 +353,7 @@ fn http_limits(layers: &Layers) -> Result<HttpLimits, ConfigError> {
     Ok(HttpLimits {
         hosts: optional(layers, Setting::HttpHosts, address::hosts)?.unwrap_or_default(),
         connections_max: size(Setting::HttpConnectionsMax)?,
+        client_bytes_max: size(Setting::ClientBytesMax)?,
         head_bytes_max: size(Setting::HttpHeadBytesMax)?,
         body_bytes_max: size(Setting::HttpBodyBytesMax)?,
         head_within: time(Setting::HttpHeadMsMax)?,

@@ -19,7 +19,7 @@ use kunci_compat::etcd::EtcdServer;
 use kunci_compat::redis::{RedisServer, RedisSettings};
 use kunci_compat::zookeeper::{TreeWatchers, ZooKeeperServer};
 use kunci_process::fair::Accounts;
-use kunci_process::{BoxedStream, LogThrottle, SharedSlots};
+use kunci_process::{BoxedStream, LogThrottle, MemoryBudget, SharedSlots};
 use kunci_types::ClientAddress;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,6 +28,10 @@ use tokio_util::sync::CancellationToken;
 
 /// How long a stop waits for answers that are in progress.
 const DRAIN_WITHIN: Duration = Duration::from_secs(5);
+/// What an open connection takes, with its buffers and the small requests that are never refused.
+const REDIS_CONNECTION_BYTES: usize = 24 << 10;
+const ETCD_CONNECTION_BYTES: usize = 48 << 10;
+const ZOOKEEPER_CONNECTION_BYTES: usize = 24 << 10;
 
 /// The servers for Redis, etcd and ZooKeeper, if they are enabled.
 pub(crate) struct ForeignServers {
@@ -51,8 +55,8 @@ struct ForeignServer<D> {
 
 impl ForeignServers {
     /// Creates the servers that the settings enable. Requests go to the leader by `route`.
-    pub(crate) fn new(settings: &ProtocolSettings, route: KeyRoute) -> Self {
-        let watchers = KeyWatchers::new(settings.watches_max);
+    pub(crate) fn new(settings: &ProtocolSettings, route: KeyRoute, memory: &Arc<MemoryBudget>) -> Self {
+        let watchers = KeyWatchers::new(settings.watches_max, Arc::clone(memory));
         let node = |system, measures| RoutedNode::new(system, route.clone(), Arc::clone(&watchers), measures);
         let redis = settings.open.has(ClientProtocol::Redis).then(|| {
             ForeignServer::new(OldSystem::Redis, &route, settings.redis_connections_max, |measures| {
@@ -178,6 +182,11 @@ impl<D> ForeignServer<D> {
         let accepting = AcceptLoop {
             name: ClientProtocol::from(self.system).as_str(),
             connections: &self.connections,
+            connection_bytes: match self.system {
+                OldSystem::Redis => REDIS_CONNECTION_BYTES,
+                OldSystem::Etcd => ETCD_CONNECTION_BYTES,
+                OldSystem::ZooKeeper => ZOOKEEPER_CONNECTION_BYTES,
+            },
             measures: &self.measures,
             accounts,
             drain_within: DRAIN_WITHIN,
@@ -189,6 +198,7 @@ impl<D> ForeignServer<D> {
                 identities: stream.identities().to_vec(),
                 writes_tls_records: stream.has_tls(),
                 input: stream.input().cloned(),
+                memory: stream.memory(),
             };
             let stream = Arc::new(stream);
             let bytes = ForeignStream::new(Arc::clone(&stream), Arc::clone(&self.measures));

@@ -33,7 +33,8 @@ impl WatchedNode {
         let replica = kunci_harness::replica::serving(data.path()).await;
         let http = HttpServer::new(HttpLimits::default(), Member::default(), ReplicationMode::Quorum);
         http.enter(Service::new(replica.clone()));
-        let (route, watchers) = (http.routing().key_route(), KeyWatchers::new(watches_max));
+        let (route, watchers) =
+            (http.routing().key_route(), KeyWatchers::new(watches_max, Arc::clone(&http.routing().memory)));
         let node = RoutedNode::new(
             OldSystem::Redis,
             route.clone(),
@@ -142,7 +143,7 @@ async fn a_client_without_the_right_gets_no_guess() {
     let closed = RoutedNode::new(
         OldSystem::Redis,
         http.routing().key_route(),
-        KeyWatchers::new(1),
+        KeyWatchers::new(1, kunci_process::MemoryBudget::new(1 << 20)),
         ProtocolMeasures::new(&SharedSlots::new(1)),
     );
 

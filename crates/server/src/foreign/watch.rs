@@ -3,14 +3,13 @@
 //! It misses no change, repeats none, and ends when its client loses the right to read. On a node that is behind the leader, it
 //! waits.
 
-use super::watchers::{KeyWatchers, WaitingWatch, is_progress_due};
+use super::watchers::{KeyWatchers, WaitingWatch, WatchPlace, is_progress_due};
 use crate::routing::KeyRoute;
 use crate::service::{CallSource, Service};
 use futures::stream::unfold;
 use kunci_api::wire::Problem;
 use kunci_compat::{KeyWatch, ProtocolResult};
 use kunci_core::key::{CHANNEL_SUFFIX, KeyEvent, KeySelection};
-use kunci_process::Slot;
 use kunci_replica::{AccessInForce, Compacted};
 use kunci_types::Revision;
 use std::sync::Arc;
@@ -41,7 +40,7 @@ struct KeyWatcher {
     stop: CancellationToken,
     /// The last revision that was reported as progress.
     progress: watch::Sender<Revision>,
-    _place: Slot,
+    _place: WatchPlace,
 }
 
 /// The stream of changes for a watch.
@@ -50,7 +49,7 @@ pub(super) fn begin(
     route: &KeyRoute,
     watchers: &Arc<KeyWatchers>,
     source: CallSource,
-    place: Slot,
+    place: WatchPlace,
 ) -> ProtocolResult<KeyWatch> {
     let service = route.service()?.clone();
     service.check_watch_after_import(&wanted.keys, wanted.after, wanted.admitted_at)?;

@@ -10,7 +10,7 @@ use kunci_compat::ProtocolResult;
 use kunci_core::cell::CELLS_MAX;
 use kunci_core::event::{Event, EventKind};
 use kunci_core::key::KeySelection;
-use kunci_process::{SharedSlots, Slot};
+use kunci_process::{MemoryBudget, MemoryUse, Reservation, SharedSlots, Slot};
 use kunci_types::{ClientAddress, Revision};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,6 +18,12 @@ use tokio::sync::{Notify, oneshot};
 
 /// Every watch reports its progress once in this many events: an eighth of the events that a node keeps.
 pub(super) const PROGRESS_EVERY: u64 = 8_192;
+
+/// What a watch takes, with the stream that its protocol makes of it.
+const WATCH_BYTES: usize = 4 << 10;
+
+/// Counts one watch until it is dropped.
+pub(super) type WatchPlace = (Slot, Reservation);
 
 /// Whether a multiple of [`PROGRESS_EVERY`] events has passed between two revisions. In a cell, an event takes 64 revisions.
 pub(super) fn is_progress_due(service: &Service, before: Revision, now: Revision) -> bool {
@@ -29,6 +35,7 @@ pub(super) fn is_progress_due(service: &Service, before: Revision, now: Revision
 pub(super) struct KeyWatchers {
     /// One for each open watch.
     places: Arc<SharedSlots>,
+    memory: Arc<MemoryBudget>,
     /// Notified when a place is taken.
     opened: Notify,
     waiting: Mutex<WaitingWatches>,
@@ -55,7 +62,7 @@ pub(super) struct WaitingWatch {
 }
 
 impl KeyWatchers {
-    pub(super) fn new(watches_max: usize) -> Arc<Self> {
+    pub(super) fn new(watches_max: usize, memory: Arc<MemoryBudget>) -> Arc<Self> {
         let waiting = WaitingWatches {
             dispatched: Revision::ZERO,
             next_number: 0,
@@ -64,6 +71,7 @@ impl KeyWatchers {
         };
         Arc::new(Self {
             places: SharedSlots::new(watches_max),
+            memory,
             opened: Notify::new(),
             waiting: Mutex::new(waiting),
         })
@@ -74,12 +82,16 @@ impl KeyWatchers {
         Arc::clone(&self.places)
     }
 
-    /// Takes a slot for a new watch.
-    pub(super) fn take_place(&self, client: Option<ClientAddress>) -> ProtocolResult<Slot> {
-        self.places.take(client).inspect(|_| self.opened.notify_one()).map_err(|no_place| {
-            let detail = format!("{}; end some, or use more nodes", no_place.detail("watches of keys"));
-            Box::new(Problem::new(Code::Overloaded, detail))
-        })
+    /// Takes a slot and memory for a new watch.
+    pub(super) fn take_place(&self, client: Option<ClientAddress>) -> ProtocolResult<WatchPlace> {
+        let overloaded = |detail| Box::new(Problem::new(Code::Overloaded, detail));
+        let slot = self.places.take(client).map_err(|no_place| {
+            overloaded(format!("{}; end some, or use more nodes", no_place.detail("watches of keys")))
+        })?;
+        let reserved = self.memory.of_client(client).reserve(MemoryUse::Wait, WATCH_BYTES);
+        let reserved = reserved.map_err(|why| overloaded(why.to_string()))?;
+        self.opened.notify_one();
+        Ok((slot, reserved))
     }
 
     /// Waits for the next event of `keys`, for a watch that has read up to `seen`.

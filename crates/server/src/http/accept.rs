@@ -10,6 +10,9 @@ use axum::Router;
 use kunci_api::wire::{Code, Problem};
 use tokio::sync::mpsc;
 
+/// What an open connection takes, with its buffers and one small request.
+const CONNECTION_BYTES: usize = 40 << 10;
+
 /// Serves connections until their source ends, then waits for those that are open, for a bounded time.
 pub(super) async fn run(
     streams: mpsc::Receiver<impl ClientStream>,
@@ -19,6 +22,7 @@ pub(super) async fn run(
     let accepting = AcceptLoop {
         name: "HTTP",
         connections: &shared.connections,
+        connection_bytes: CONNECTION_BYTES,
         measures: &shared.measures,
         accounts: &shared.accounts,
         drain_within: shared.limits.drain_within,

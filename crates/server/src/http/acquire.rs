@@ -77,8 +77,8 @@ pub(super) async fn serve(
     }
     let service = &context.service;
     // If the client has closed its connection, the call is dropped: the queue skips its waiter, and its grant counts as
-    // undelivered.
-    match service.change(acquire, from).await {
+    // undelivered. The change is boxed, so that the request needs no room for it while it waits.
+    match Box::pin(service.change(acquire, from)).await {
         Changed::Queued(waiting) => {
             let request_id = waiting.request_id.clone();
             tokio::select! {

@@ -5,6 +5,7 @@ use super::dot_names::with_name_in_path;
 use super::socket::{ConnectionPhase, Socket};
 use crate::http_format::request::PeerClosed;
 use crate::net::streams::ClientStream;
+use crate::routing::memory::need_of_response;
 use crate::routing::messages::complete;
 use crate::service::CallSource;
 use crate::trace::TRACEPARENT;
@@ -99,6 +100,7 @@ async fn answer(
     let delay = stream.input().map(InputWatch::delay);
     let trace = shared.traces.of_http(request.headers(), request.method(), request.uri().path());
     request.extensions_mut().insert(trace.clone());
+    let need = need_of_response(&request);
     let answered = async {
         let (mut parts, body) = request.into_parts();
         let from = CallSource { delay, ..shared.source(&parts, address, stream.identities()).await };
@@ -110,7 +112,8 @@ async fn answer(
             Err(failure) => Ok(failure.into_response()),
         }
     };
-    let Ok(mut response) = trace.follow("a request came over HTTP", answered).await;
+    let Ok(response) = trace.follow("a request came over HTTP", answered).await;
+    let mut response = shared.counted(response, stream.memory(), need);
     shared.count_answer(response.status());
     complete(&shared, &mut response);
     response.headers_mut().extend(trace.traceparent().map(|trace| (TRACEPARENT, trace)));

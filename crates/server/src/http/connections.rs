@@ -98,6 +98,7 @@ impl HttpConnections {
             answers: answers.map(|(class, count)| (class, count.load(Ordering::Relaxed))).collect(),
             passed_on: self.passed_on(),
             streams: self.streams.taken(),
+            memory: Arc::clone(&self.memory),
             streams_too_many: self.streams_too_many.load(Ordering::Relaxed),
         };
         let native = self.native.get().map(|native| &**native);

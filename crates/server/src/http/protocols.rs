@@ -82,6 +82,7 @@ async fn to_gateway(shared: &HttpConnections, etcd: &EtcdServer, request: Reques
         address,
         identities,
         writes_tls_records: false,
+        memory: shared.memory.of_client(address),
         input: delay.and_then(RequestDelay::into_input),
     };
     let stopped =

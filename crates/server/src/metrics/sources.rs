@@ -6,8 +6,10 @@ use crate::certificates::Certificates;
 use crate::service::Service;
 use crate::wall_clock;
 use kunci_api::wire::VerdictBody;
+use kunci_process::MemoryBudget;
 use kunci_replica::{NodeStatus, Readings};
 use kunci_types::ReplicationMode;
+use std::sync::Arc;
 
 /// What a scrape reads from.
 pub(crate) struct Sources<'a> {
@@ -37,6 +39,8 @@ pub(crate) struct HttpNumbers {
     pub(crate) streams: usize,
     /// Streams of events that were refused because of the limit.
     pub(crate) streams_too_many: u64,
+    /// The memory for the clients of all protocols.
+    pub(crate) memory: Arc<MemoryBudget>,
 }
 
 /// The sources that exist only while the node belongs to a cluster.

@@ -2,6 +2,7 @@
 
 use super::connection;
 use super::connections::{NativeConnections, at};
+use super::memory::CONNECTION_BYTES;
 use crate::net::accept::{AcceptLoop, until_cut};
 use crate::net::streams::ClientStream;
 use kunci_api::wire::native::Answer;
@@ -19,6 +20,7 @@ pub(super) async fn run(
     let accepting = AcceptLoop {
         name: "native",
         connections: &shared.connections,
+        connection_bytes: CONNECTION_BYTES,
         measures: &shared.measures,
         accounts,
         drain_within: shared.limits.drain_within,

@@ -3,7 +3,7 @@
 //!
 //! A request never waits for a later one to fill its batch.
 
-use super::calls::{Call, CallEnd, CallProgress, WaitEnds, alone, until_end};
+use super::calls::{Call, CallEnd, CallProgress};
 use super::order::AnswerSlot;
 use super::relayed::RelayedRenewals;
 use crate::routing::redirect::refused;
@@ -52,47 +52,48 @@ impl<T> BatchedRequests<T> {
 }
 
 impl RequestBatch {
+    pub(super) fn is_empty(&self) -> bool {
+        self.renewals.slots.is_empty()
+            && self.changes.slots.is_empty()
+            && self.statuses.slots.is_empty()
+            && self.relayed.is_empty()
+    }
+
     /// Starts all requests. The renewals come first, so that no release overtakes one.
-    pub(super) fn begin(
-        &mut self,
-        service: &Service,
-        from: &CallSource,
-        ends: &WaitEnds,
-    ) -> [Option<Call>; 3] {
+    pub(super) fn begin(&mut self, service: &Service, from: &CallSource) -> [Option<Call>; 3] {
         let context = || (service.clone(), from.clone());
         [
             self.renewals.take().map(|renewals| Box::pin(renew(context(), renewals)) as Call),
-            self.changes.take().map(|changes| Box::pin(change(context(), changes, ends.clone())) as Call),
+            self.changes.take().map(|changes| Box::pin(change(context(), changes)) as Call),
             self.statuses.take().map(|statuses| Box::pin(read(context(), statuses)) as Call),
         ]
     }
 }
 
-async fn change(
-    (service, from): (Service, CallSource),
-    changes: BatchedRequests<Change>,
-    ends: WaitEnds,
-) -> CallProgress {
+async fn change((service, from): (Service, CallSource), changes: BatchedRequests<Change>) -> CallProgress {
     let BatchedRequests { slots, requests } = changes;
-    let mut progress = CallProgress { ended: Vec::with_capacity(slots.len()), later: Vec::new() };
+    let mut progress = CallProgress::of_ended(Vec::with_capacity(slots.len()));
     for (slot, changed) in slots.into_iter().zip(service.change_all(requests, &from).await) {
-        let unended = match changed.map(CallEnd::of) {
-            Ok(Ok(end)) => {
-                progress.ended.push((slot, Some(end)));
-                continue;
+        match changed {
+            Ok(changed) => progress.add(&service, slot, changed),
+            Err(change) => {
+                progress.later.push(Box::pin(change_alone(service.clone(), from.clone(), slot, change)))
             }
-            Ok(Err(unended)) => Ok(unended),
-            Err(change) => Err(change),
-        };
-        let (service, from, ends) = (service.clone(), from.clone(), ends.clone());
-        progress.later.push(alone(slot, async move {
-            let changed = match unended {
-                Ok(changed) => *changed,
-                Err(change) => Box::pin(service.change(*change, &from)).await,
-            };
-            until_end(&service, changed, &ends).await
-        }));
+        }
     }
+    progress
+}
+
+/// Carries out a change that its batch has given back.
+async fn change_alone(
+    service: Service,
+    from: CallSource,
+    slot: AnswerSlot,
+    change: Box<Change>,
+) -> CallProgress {
+    let changed = service.change(*change, &from).await;
+    let mut progress = CallProgress::default();
+    progress.add(&service, slot, changed);
     progress
 }
 
@@ -129,5 +130,5 @@ async fn each<T>(
             slots.into_iter().map(|slot| (slot, Some(CallEnd::Other(outcome.clone(), position)))).collect()
         }
     };
-    CallProgress { ended, later: Vec::new() }
+    CallProgress::of_ended(ended)
 }

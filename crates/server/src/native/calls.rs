@@ -2,6 +2,7 @@
 
 use super::connections::NativeConnections;
 use super::order::AnswerSlot;
+use super::waiters::Waiter;
 use crate::routing::redirect::refused;
 use crate::service::{CallSource, Changed, GrantedLease, Refused, Service, Stamped};
 use futures::future::BoxFuture;
@@ -16,11 +17,33 @@ use tokio_util::sync::CancellationToken;
 pub(super) type Call = BoxFuture<'static, CallProgress>;
 
 /// What became of the requests of a call.
+#[derive(Default)]
 pub(super) struct CallProgress {
     /// The end is `None` for a request whose client is gone.
     pub(super) ended: Vec<(AnswerSlot, Option<CallEnd>)>,
-    /// One call for each request that has to wait.
+    /// One call for each request that needs a further step.
     pub(super) later: Vec<Call>,
+    /// The acquires that wait in a queue.
+    pub(super) queued: Vec<Waiter>,
+}
+
+impl CallProgress {
+    /// Requests that have all ended.
+    pub(super) fn of_ended(ended: Vec<(AnswerSlot, Option<CallEnd>)>) -> Self {
+        Self { ended, ..Self::default() }
+    }
+
+    /// Adds the result of a request's change.
+    pub(super) fn add(&mut self, service: &Service, slot: AnswerSlot, changed: Changed) {
+        match CallEnd::of(changed).map_err(|changed| *changed) {
+            Ok(end) => self.ended.push((slot, Some(end))),
+            Err(Changed::Queued(waiting)) => self.queued.push((slot, waiting)),
+            Err(changed) => {
+                let service = service.clone();
+                self.later.push(alone(slot, async move { end_of(&service, changed).await }));
+            }
+        }
+    }
 }
 
 /// How a request ended.
@@ -55,7 +78,7 @@ impl CallEnd {
 
 /// The call of a single request.
 pub(super) fn alone(slot: AnswerSlot, end: impl Future<Output = Option<CallEnd>> + Send + 'static) -> Call {
-    Box::pin(async move { CallProgress { ended: vec![(slot, end.await)], later: Vec::new() } })
+    Box::pin(async move { CallProgress::of_ended(vec![(slot, end.await)]) })
 }
 
 /// Waits for the end of a change; `None` when its client is gone.
@@ -67,6 +90,11 @@ pub(super) async fn until_end(service: &Service, mut changed: Changed, ends: &Wa
             () = ends.left.cancelled() => return None,
         };
     }
+    end_of(service, changed).await
+}
+
+/// The end of a change that doesn't wait in a queue.
+async fn end_of(service: &Service, changed: Changed) -> Option<CallEnd> {
     match CallEnd::of(changed).map_err(|changed| *changed) {
         Ok(end) => Some(end),
         Err(Changed::Refused(why)) => Some(CallEnd::at(refused(service, *why).await)),

@@ -3,18 +3,20 @@
 mod requests;
 
 use super::batch::RequestBatch;
-use super::calls::{Call, CallEnd, CallProgress, WaitEnds, own_name};
+use super::calls::{Call, CallEnd, CallProgress, WaitEnds, alone, own_name, until_end};
 use super::connections::{NativeConnections, at};
 use super::ends::Ends;
 use super::lines::{LineBuffer, READ_BYTES};
 use super::measured::measured;
 use super::members::MemberWatch;
+use super::memory::NativeMemory;
 use super::order::{AnswerOrder, AnswerSlot, DueAnswer, Echo};
 use super::output::NativeOutput;
 use super::proof::ProofWatch;
+use super::waiters::{Waiter, Waiters};
 use crate::net::streams::{ClientStream, close};
 use crate::routing::redirect::{Peer, cell_fields, changed};
-use crate::service::{CallSource, Refused};
+use crate::service::{CallSource, Changed, Refused};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
 use kunci_api::wire::native::{
@@ -90,6 +92,8 @@ struct Connection<'a, S> {
     held: Option<(ClientLine, Instant)>,
     changes: Option<watch::Receiver<Lead>>,
     calls: FuturesUnordered<Call>,
+    waiters: Waiters,
+    memory: NativeMemory,
     /// The requests that will be started once all lines of this turn are taken.
     batch: RequestBatch,
     order: AnswerOrder<Option<CallEnd>>,
@@ -124,6 +128,8 @@ impl<'a, S: ClientStream> Connection<'a, S> {
             held: None,
             changes: None,
             calls: FuturesUnordered::new(),
+            waiters: Waiters::default(),
+            memory: NativeMemory::new(stream.memory()),
             batch: RequestBatch::default(),
             order: AnswerOrder::default(),
             output: NativeOutput::default(),
@@ -153,8 +159,12 @@ impl<'a, S: ClientStream> Connection<'a, S> {
                 yield_now().await;
                 continue;
             }
+            if self.is_stuck() {
+                self.stop_reading();
+                continue;
+            }
             debug_assert!(
-                self.order.len() == 0 || !self.calls.is_empty(),
+                self.order.len() == 0 || !self.calls.is_empty() || !self.waiters.is_empty(),
                 "L2: no call will answer a request"
             );
             if self.is_over() {
@@ -172,6 +182,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
                 () = closed.as_mut(), if !self.wait_ends.left.is_cancelled() => self.peer_left(),
                 () = timer.as_mut() => self.look_at_time()?,
                 Some(ended) = self.calls.next(), if !self.calls.is_empty() => self.end(ended)?,
+                Some(waiter) = self.waiters.next(), if !self.waiters.is_empty() => self.resume(waiter),
                 news = self.ends.next(self.shared) => {
                     self.output.push(&news);
                     self.check_unread()?;
@@ -259,16 +270,40 @@ impl<'a, S: ClientStream> Connection<'a, S> {
 
     /// Queues the responses of all calls that have finished.
     fn take_ends(&mut self) -> io::Result<()> {
-        // What isn't ready yet is polled again later by this connection's task.
-        while let Some(Some(ended)) = self.calls.next().now_or_never() {
-            self.end(ended)?;
+        loop {
+            // What isn't ready yet is polled again later by this connection's task.
+            while let Some(Some(ended)) = self.calls.next().now_or_never() {
+                self.end(ended)?;
+            }
+            if self.waiters.is_empty() {
+                return Ok(());
+            }
+            if self.stopping.is_some() || self.wait_ends.left.is_cancelled() {
+                self.waiters.wake_all();
+            }
+            let Some(Some(waiter)) = self.waiters.next().now_or_never() else { return Ok(()) };
+            self.resume(waiter);
         }
-        Ok(())
     }
 
-    fn end(&mut self, CallProgress { ended, later }: CallProgress) -> io::Result<()> {
+    /// Starts the call that answers a waiter whose wait ends.
+    fn resume(&mut self, (slot, waiting): Waiter) {
+        let (shared, ends) = (self.shared.clone(), self.wait_ends.clone());
+        let end = async move { until_end(shared.service.get()?, Changed::Queued(waiting), &ends).await };
+        self.calls.push(alone(slot, end));
+    }
+
+    /// How many requests have no response yet, and don't wait in a queue.
+    fn in_progress(&self) -> usize {
+        self.order.len() - self.waiters.len()
+    }
+
+    fn end(&mut self, CallProgress { ended, later, queued }: CallProgress) -> io::Result<()> {
         self.last_active = kunci_process::now();
         self.calls.extend(later);
+        if let Some(service) = self.shared.service.get() {
+            queued.into_iter().for_each(|waiter| self.waiters.park(service, waiter));
+        }
         self.output.reserve(ended.len());
         for (place, end) in ended {
             self.answer_due(place, end);
@@ -289,7 +324,9 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         self.last_active = kunci_process::now();
         self.read_at = self.last_active;
         // `None` is a spurious wake-up.
-        let Some(count) = self.lines.read_from(self.stream)? else { return Ok(0) };
+        let Some(count) = self.lines.read_from(self.stream, self.memory.read_bytes_max())? else {
+            return Ok(0);
+        };
         if count == 0 {
             self.peer_left();
             self.reading = Reading::ToTheEnd;
@@ -333,9 +370,11 @@ impl<'a, S: ClientStream> Connection<'a, S> {
 
     /// Frees the buffers that the connection doesn't need while it waits.
     fn rest(&mut self) {
-        if self.order.len() == 0 {
+        if self.calls.is_empty() {
             self.output.give_back();
         }
+        let buffer_bytes = self.lines.shrink() + self.output.capacity();
+        self.memory.settle(self.in_progress(), self.waiters.len(), buffer_bytes);
         let has_begun = self.is_drained && self.lines.has_begun();
         self.line_began = has_begun.then(|| self.line_began.unwrap_or_else(kunci_process::now));
     }

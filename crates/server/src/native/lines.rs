@@ -9,6 +9,9 @@ use std::io;
 /// How much is read at a time: more than the longest line.
 pub(super) const READ_BYTES: usize = 16 << 10;
 
+/// How much is read at a time while the node is short of memory.
+pub(super) const SHORT_READ_BYTES: usize = 512;
+
 /// Received bytes that weren't processed yet.
 #[derive(Debug, Default)]
 pub(super) struct LineBuffer {
@@ -30,13 +33,17 @@ pub(super) enum ReceivedLine {
 }
 
 impl LineBuffer {
-    /// Reads at most [`READ_BYTES`]; 0 is the end, and `None` a spurious wake-up. Call it only after [`Self::next`] has returned
+    /// Reads at most `bytes_max`; 0 is the end, and `None` a spurious wake-up. Call it only after [`Self::next`] has returned
     /// `None`.
-    pub(super) fn read_from(&mut self, stream: &impl ClientStream) -> io::Result<Option<usize>> {
+    pub(super) fn read_from(
+        &mut self,
+        stream: &impl ClientStream,
+        bytes_max: usize,
+    ) -> io::Result<Option<usize>> {
         self.bytes.drain(..self.taken);
         self.taken = 0;
         let kept = self.bytes.len();
-        self.bytes.resize(READ_BYTES, 0);
+        self.bytes.resize(READ_BYTES.min(kept + bytes_max), 0);
         let read = match stream.try_read(self.bytes.get_mut(kept..).unwrap_or_default()) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(None),
             read => read.map(Some),
@@ -87,6 +94,14 @@ impl LineBuffer {
     /// Whether a line has begun and not ended.
     pub(super) fn has_begun(&self) -> bool {
         self.taken < self.bytes.len() || self.is_too_long
+    }
+
+    /// Frees the room that the unprocessed bytes don't need, and returns their number.
+    pub(super) fn shrink(&mut self) -> usize {
+        if self.bytes.len() - self.taken < self.bytes.capacity() {
+            (self.bytes, self.taken) = (self.bytes.get(self.taken..).unwrap_or_default().to_vec(), 0);
+        }
+        self.bytes.len()
     }
 
     /// Discards the bytes that weren't processed.

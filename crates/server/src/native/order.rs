@@ -9,6 +9,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use tokio::time::Instant;
 
+/// A map with room for this many lanes isn't shrunk.
+const LANES_KEPT: usize = 32;
+
 /// What a response repeats of its request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Echo {
@@ -121,6 +124,9 @@ impl<T> AnswerOrder<T> {
         let lane = entry.get_mut();
         if lane.open.is_empty() {
             entry.remove();
+            if self.lanes.capacity() > LANES_KEPT.max(8 * self.lanes.len()) {
+                self.lanes.shrink_to_fit();
+            }
             return None;
         }
         let end = lane.early.remove(&lane.open.start)?;

@@ -73,6 +73,11 @@ impl NativeOutput {
         self.bytes.len() - self.sent
     }
 
+    /// The memory that it takes.
+    pub(super) fn capacity(&self) -> usize {
+        self.bytes.capacity()
+    }
+
     /// When the peer stopped reading, if responses are waiting.
     pub(super) fn blocked_since(&self) -> Option<Instant> {
         self.blocked

@@ -19,6 +19,10 @@ use serde_json::json;
 pub(super) struct RelayedRenewals(Vec<(Misplaced, Vec<(AnswerSlot, Renewed)>)>);
 
 impl RelayedRenewals {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Adds a renewal to the batch, or returns the call for any other request.
     pub(super) fn take(
         &mut self,
@@ -71,7 +75,7 @@ async fn renew(
         );
         Some(CallEnd::Other(outcome, position))
     });
-    CallProgress { ended: slots.into_iter().zip(ends).collect(), later: Vec::new() }
+    CallProgress::of_ended(slots.into_iter().zip(ends).collect())
 }
 
 async fn change(service: Service, peer: Peer, why: Misplaced, request: Request) -> Option<CallEnd> {

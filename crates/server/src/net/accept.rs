@@ -6,7 +6,7 @@ use crate::service::Payer;
 use futures::FutureExt as _;
 use futures::future::select;
 use kunci_process::fair::Accounts;
-use kunci_process::{SharedSlots, timeout};
+use kunci_process::{MemoryUse, Reservation, SharedSlots, Slot, timeout};
 use kunci_types::ClientAddress;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,12 +16,16 @@ use tokio_util::task::TaskTracker;
 
 /// How many connections over the limit get an error response at a time. Further ones are just closed.
 const REFUSALS_AT_A_TIME: usize = 64;
+/// What TLS adds to a connection's memory: its keys, and a record that has arrived in part.
+pub(crate) const TLS_BYTES: usize = 16 << 10;
 
 pub(crate) struct AcceptLoop<'a> {
     /// The protocol's name in messages. In lower case, it begins the name of the setting for the limit.
     pub(crate) name: &'static str,
     /// One slot for each open connection.
     pub(crate) connections: &'a Arc<SharedSlots>,
+    /// The memory of one connection without TLS.
+    pub(crate) connection_bytes: usize,
     pub(crate) measures: &'a ProtocolMeasures,
     pub(crate) accounts: &'a Arc<Accounts>,
     /// How long a stop waits for open connections.
@@ -43,7 +47,7 @@ impl AcceptLoop<'_> {
         let refusals = Arc::new(Semaphore::new(REFUSALS_AT_A_TIME));
         while let Some(stream) = streams.recv().await {
             let address = stream.peer_address().map(ClientAddress::from);
-            match self.connections.take(address) {
+            match self.admit(&stream, address) {
                 Ok(slot) => {
                     if let Err(error) = stream.prepare() {
                         tracing::debug!(%error, "a connection was gone before it was served");
@@ -53,12 +57,10 @@ impl AcceptLoop<'_> {
                     let served = self.accounts.task(Payer::at(address), serve(stream, cut.clone()));
                     kunci_process::spawn(tasks.track_future(served.map(|_| drop(slot))));
                 }
-                Err(no_slot) => {
+                Err(why) => {
                     self.measures.too_many.count();
                     let Ok(permit) = Arc::clone(&refusals).try_acquire_owned() else { continue };
-                    let why = no_slot.detail(format_args!("{name} connections"));
-                    let setting = format!("{}_connections_max", name.to_lowercase());
-                    let error = too_many(&format!("{why}; close some, or raise {setting}"));
+                    let error = too_many(&why);
                     kunci_process::spawn(tasks.track_future(async move {
                         let _permit = permit;
                         refuse(&error, &stream).await;
@@ -72,6 +74,21 @@ impl AcceptLoop<'_> {
             cut.cancel();
             tasks.wait().await;
         }
+    }
+
+    /// Takes a slot and memory for a connection, or says why there is none.
+    fn admit(
+        &self,
+        stream: &impl ClientStream,
+        address: Option<ClientAddress>,
+    ) -> Result<(Slot, Reservation), String> {
+        let slot = self.connections.take(address).map_err(|no_slot| {
+            let why = no_slot.detail(format_args!("{} connections", self.name));
+            let setting = format!("{}_connections_max", self.name.to_lowercase());
+            format!("{why}; close some, or raise {setting}")
+        })?;
+        let bytes = self.connection_bytes + if stream.has_tls() { TLS_BYTES } else { 0 };
+        Ok((slot, stream.memory().reserve(MemoryUse::Connection, bytes).map_err(|why| why.to_string())?))
     }
 }
 

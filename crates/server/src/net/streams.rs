@@ -1,7 +1,7 @@
 //! The trait for a client's byte stream, with or without TLS.
 
 use kunci_process::stall::InputWatch;
-use kunci_process::timeout;
+use kunci_process::{ClientMemory, timeout};
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
@@ -31,6 +31,11 @@ pub(crate) trait ClientStream: Send + Sync + 'static {
     /// Whether the stream has TLS.
     fn has_tls(&self) -> bool {
         false
+    }
+
+    /// The peer's access to the node's memory for clients.
+    fn memory(&self) -> ClientMemory {
+        ClientMemory::default()
     }
 
     /// Tells how long the bytes that were last read may have waited.

@@ -86,6 +86,12 @@ pub(crate) async fn to_leader(
         Ok(body) => body,
         Err(failure) => return failure.into_response(),
     };
+    let reserved = (way.answer == AnswerTime::WhileClientWaits).then(|| routing.memory_for_wait(&parts));
+    if let Some(Err(why)) = &reserved {
+        let acquired = is_acquire(&parts).then_some(false);
+        let problem = Problem { acquired, ..Problem::new(Code::Overloaded, why.to_string()) };
+        return routing.refuse(problem).into_response();
+    }
     if parts.extensions.get::<PassedOn>().is_some() {
         if let Some(problem) = late::refusal_of_call(&parts, &body) {
             let acquired = is_acquire(&parts).then_some(false);

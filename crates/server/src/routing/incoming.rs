@@ -6,6 +6,7 @@
 use super::link::{
     ALIVE_WITHIN, ASK_AFTER, CLIENT, DRAWN_REQUEST_ID, REFUSAL, REQUEST_WINDOW_BYTES, WINDOW_BYTES_MAX, clock,
 };
+use super::memory::need_of_response;
 use super::messages::complete;
 use crate::routing::Routing;
 use crate::routing::{credentials, forwarder_term};
@@ -175,14 +176,16 @@ async fn answer(
     // The requests in a batch have clients of their own.
     let payer = routing.service.get().filter(|_| address.is_some()).map(|service| service.payer(&source));
     request.extensions_mut().insert(source);
+    let need = need_of_response(&request);
     // Continues the trace that the other member started.
     let trace = routing.traces.of_http(request.headers(), request.method(), request.uri().path());
     let passed = trace.follow("a request was passed on to this node, which leads", routes.oneshot(request));
     let passed = pin!(passed);
-    let Ok(mut response) = match payer {
+    let Ok(response) = match payer {
         Some(payer) => routing.accounts.task(payer, passed).await,
         None => passed.await,
     };
+    let mut response = routing.counted(response, routing.memory.of_client(address), need);
     if let Some(code) = response.extensions().get::<Code>().copied() {
         response.headers_mut().insert(REFUSAL, HeaderValue::from_static(code.as_str()));
     }

@@ -1,5 +1,6 @@
 //! Reads bodies and completes responses, alike for this node's clients and for other nodes.
 
+use super::memory::CountedBytes;
 use crate::http_format::headers::{CLUSTER, LEADER, POSITION, REPLICATION};
 use crate::http_format::response::HttpRefusal;
 use crate::routing::Routing;
@@ -8,7 +9,7 @@ use axum::response::Response;
 use http::header::CONTENT_LENGTH;
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue};
-use http_body_util::{BodyExt as _, LengthLimitError, Limited};
+use http_body_util::BodyExt as _;
 use kunci_api::wire::{Code, Problem, is_best_effort};
 use kunci_process::timeout;
 use kunci_replica::Lead;
@@ -43,11 +44,11 @@ fn add(headers: &mut HeaderMap, name: HeaderName, value: String) {
 }
 
 impl Routing {
-    /// Reads a body of at most `bytes_max`, within the time limit for bodies.
+    /// Reads a body of at most `bytes_max`, within the time limit for bodies and the node's memory for clients.
     pub(crate) async fn read(
         &self,
         parts: &Parts,
-        body: Body,
+        mut body: Body,
         bytes_max: usize,
     ) -> Result<Bytes, HttpRefusal> {
         let too_large = || {
@@ -55,22 +56,37 @@ impl Routing {
             self.refuse(Problem::new(Code::TooLarge, detail))
         };
         let declared = parts.headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok());
-        if declared
-            .and_then(|length| length.parse().ok())
-            .is_some_and(|length: u64| length > bytes_max as u64)
-        {
-            return Err(too_large());
-        }
-        let within = self.limits.body_within;
-        match timeout(within, Limited::new(body, bytes_max).collect()).await {
-            Ok(Ok(read)) => Ok(read.to_bytes()),
-            Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large()),
-            Ok(Err(_)) => Err(self.refuse(Problem::new(Code::Invalid, "the body broke off"))),
-            Err(_) => {
-                let detail = format!("the body didn't arrive within {} ms", within.as_millis());
-                Err(self.refuse(Problem::new(Code::TooSlow, detail)))
+        let declared: u64 = declared.and_then(|length| length.parse().ok()).unwrap_or_default();
+        let (mut bytes, mut reserved) = (Vec::new(), self.memory_for_body(parts));
+        let mut make_room = |bytes: &mut Vec<u8>, length: usize| {
+            if length > bytes_max {
+                return Err(too_large());
             }
-        }
+            if length > bytes.capacity() {
+                let capacity = length.max(2 * bytes.capacity());
+                reserved.try_resize(capacity).map_err(|why| self.without_memory(why))?;
+                bytes.reserve_exact(capacity - bytes.len());
+            }
+            Ok(())
+        };
+        make_room(&mut bytes, usize::try_from(declared).unwrap_or(usize::MAX))?;
+        let read = async {
+            while let Some(frame) = body.frame().await {
+                let frame =
+                    frame.map_err(|_| self.refuse(Problem::new(Code::Invalid, "the body broke off")))?;
+                let piece = frame.into_data().unwrap_or_default();
+                let length = bytes.len() + piece.len();
+                make_room(&mut bytes, length)?;
+                bytes.extend_from_slice(&piece);
+            }
+            Ok(())
+        };
+        let within = self.limits.body_within;
+        timeout(within, read).await.unwrap_or_else(|_| {
+            let detail = format!("the body didn't arrive within {} ms", within.as_millis());
+            Err(self.refuse(Problem::new(Code::TooSlow, detail)))
+        })?;
+        Ok(CountedBytes(bytes, reserved).into_bytes())
     }
 
     /// The value of `Kunci-Agreement` in this node's answers; a node with a quorum leaves it out.

@@ -82,7 +82,7 @@ impl AdmittedCall {
     }
 
     /// Why these rules don't allow it, if they don't.
-    fn refusal(&self, access: &AccessInForce) -> Option<Problem> {
+    pub(super) fn refusal(&self, access: &AccessInForce) -> Option<Problem> {
         std::iter::once(&self.need).chain(&self.also).find_map(|need| {
             let AccessDecision { caller, verdict, elsewhere } =
                 AccessDecision::of(access, &self.source, need);

@@ -7,8 +7,9 @@ use kunci_api::wire::{
     Applied, CancelBody, Code, GrantBody, Problem, QueuedBody, ReleaseBody, SessionGrant, with_lease_id_text,
 };
 use kunci_core::reply::{AcquireReply, CancelReply, Grant, ReleaseReply, Repeated, Reply, TransferReply};
-use kunci_replica::{Decision, LogAnswer, QueuedCall, Refusal, UndeliveredGrant};
+use kunci_replica::{AccessInForce, Decision, LogAnswer, QueuedCall, Refusal, UndeliveredGrant};
 use kunci_types::{LockSet, RequestId, ResourceName};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 /// The result of a [`Change`](super::Change).
@@ -182,6 +183,18 @@ impl Service {
             _ => return Err(self.astray(answer)),
         };
         Err(self.refused_at(not_released(problem), answer))
+    }
+}
+
+impl WaitingAcquire {
+    /// Ready once the queue has no more reason to keep [`Service::wait`] waiting.
+    pub(crate) fn poll_ended(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.call.poll_ended(cx)
+    }
+
+    /// Whether its caller may still wait under these rules.
+    pub(crate) fn is_admitted(&self, access: &AccessInForce) -> bool {
+        self.admitted.refusal(access).is_none()
     }
 }
 

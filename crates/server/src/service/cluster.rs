@@ -54,7 +54,8 @@ impl Service {
     /// # Errors
     /// When it can't be reached.
     pub async fn open_calls(&self, node_id: NodeId) -> io::Result<BoxedStream> {
-        self.replica.open_calls(node_id).await
+        // Every forwarded call has this future, but few need a new connection.
+        Box::pin(self.replica.open_calls(node_id)).await
     }
 
     /// The connections over which other members forward calls. Only the first call of this function gets them.

@@ -49,7 +49,16 @@ impl WholeNode {
     }
 
     pub(crate) async fn start_with(protocols: ProtocolSettings, tls: Option<ClientTls>) -> Self {
-        let node = Self::spawn(protocols, tls, Founding::AtOnce).await;
+        let node = Self::spawn(protocols, tls, Founding::AtOnce, HttpLimits::default()).await;
+        assert!(node.replica().await.serving(HANG).await);
+        node
+    }
+
+    /// A cluster of one with every protocol enabled, and this much memory for clients.
+    pub(crate) async fn with_client_bytes(client_bytes_max: usize) -> Self {
+        let limits = HttpLimits { client_bytes_max, ..HttpLimits::default() };
+        let node =
+            Self::spawn(ProtocolSettings::of(EnabledProtocols::ALL), None, Founding::AtOnce, limits).await;
         assert!(node.replica().await.serving(HANG).await);
         node
     }
@@ -63,7 +72,7 @@ impl WholeNode {
     }
 
     pub(crate) async fn add(&self, protocols: ProtocolSettings) -> Self {
-        let node = Self::spawn(protocols, None, Founding::WhenAsked).await;
+        let node = Self::spawn(protocols, None, Founding::WhenAsked, HttpLimits::default()).await;
         let add =
             async || self.call("POST", "/cluster/add", json!({ "peer": node.peer })).await.status == 200;
         until("the node is taken in", add).await;
@@ -77,7 +86,12 @@ impl WholeNode {
         node
     }
 
-    async fn spawn(protocols: ProtocolSettings, tls: Option<ClientTls>, founding: Founding) -> Self {
+    async fn spawn(
+        protocols: ProtocolSettings,
+        tls: Option<ClientTls>,
+        founding: Founding,
+        http_limits: HttpLimits,
+    ) -> Self {
         let data = kunci_harness::tempdir();
         let listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
         let (address, wire) = (listener.address(), Wire::default());
@@ -101,7 +115,7 @@ impl WholeNode {
                 .unwrap(),
             ),
             protocols,
-            http_limits: HttpLimits::default(),
+            http_limits,
             native_limits: NativeLimits::default(),
             founding,
         };
@@ -231,10 +245,16 @@ impl GrpcClient {
 
     /// Asks for a lease of 30 s. Returns the status of the answer, or `None` if the connection has ended.
     pub(crate) async fn grant(&mut self) -> Option<String> {
-        let request = http::Request::post("http://localhost/etcdserverpb.Lease/LeaseGrant")
+        self.call("etcdserverpb.Lease/LeaseGrant", &[8, 30]).await
+    }
+
+    /// Sends one message. Returns the status of the answer, or `None` if the connection has ended.
+    pub(crate) async fn call(&mut self, method: &str, message: &[u8]) -> Option<String> {
+        let length = u32::try_from(message.len()).unwrap().to_be_bytes();
+        let request = http::Request::post(format!("http://localhost/{method}"))
             .header("content-type", "application/grpc")
             .header("te", "trailers")
-            .body(Full::new(Bytes::from_static(&[0, 0, 0, 0, 2, 8, 30])));
+            .body(Full::new(Bytes::from([&[0], &length[..], message].concat())));
         let (head, body) = finished(self.0.send_request(request.unwrap())).await.ok()?.into_parts();
         let body = body.collect().await.unwrap();
         Some(body.trailers().unwrap_or(&head.headers)["grpc-status"].to_str().unwrap().to_owned())

@@ -8,8 +8,12 @@ use crate::redis::checksum::sha1_hex;
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::limits::{OWN_SCRIPTS_MAX, SCRIPTS_MAX};
 use bytes::Bytes;
+use kunci_process::{ClientMemory, MemoryUse, Reservation};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The scripts of a connection that are part of what it costs.
+const OWN_BYTES_ALLOWED: usize = 2 << 10;
 
 /// The scripts of all connections. The least recently used one is evicted first.
 #[derive(Default)]
@@ -55,15 +59,16 @@ impl ScriptCache {
 }
 
 /// The scripts as one connection sees them. It keeps the last texts that it sent, so that a flood of others' scripts can't
-/// come between its `SCRIPT LOAD` and its `EVALSHA`.
+/// come between its `SCRIPT LOAD` and its `EVALSHA`. It keeps fewer while the node is short of memory.
 pub(crate) struct OwnScripts {
     shared: Arc<ScriptCache>,
     sent: VecDeque<(String, Bytes)>,
+    memory: Reservation,
 }
 
 impl OwnScripts {
-    pub(crate) fn new(shared: Arc<ScriptCache>) -> Self {
-        Self { shared, sent: VecDeque::new() }
+    pub(crate) fn new(shared: Arc<ScriptCache>, memory: &ClientMemory) -> Self {
+        Self { shared, sent: VecDeque::new(), memory: memory.reservation(MemoryUse::Wait, OWN_BYTES_ALLOWED) }
     }
 
     /// The script with this text, and its hash.
@@ -73,6 +78,9 @@ impl OwnScripts {
         self.sent.retain(|(other, _)| *other != hash);
         self.sent.push_front((hash.clone(), text.clone()));
         self.sent.truncate(OWN_SCRIPTS_MAX);
+        while self.memory.try_resize(self.sent.iter().map(|(_, text)| text.len()).sum()).is_err() {
+            self.sent.pop_back();
+        }
         Ok((script, hash))
     }
 
@@ -89,6 +97,7 @@ impl OwnScripts {
     /// Forgets the node's scripts and this connection's.
     pub(crate) fn flush(&mut self) {
         self.sent.clear();
+        self.memory.resize(0);
         self.shared.kept().by_hash.clear();
     }
 }
@@ -100,7 +109,8 @@ mod tests {
     #[test]
     fn a_flood_of_scripts_is_bounded_and_takes_none_from_the_connection_that_sent_it() {
         let shared = Arc::new(ScriptCache::default());
-        let [mut victim, mut flooder] = [(); 2].map(|()| OwnScripts::new(shared.clone()));
+        let [mut victim, mut flooder] =
+            [(); 2].map(|()| OwnScripts::new(shared.clone(), &ClientMemory::default()));
         let (_, hash) = victim.load(&"return 1".into()).unwrap();
         assert_eq!(hash, "e0e1f9fabfc9d4800c877a703b823ac0578ff8db");
         assert!(flooder.get(hash.to_uppercase().as_bytes()).is_some());

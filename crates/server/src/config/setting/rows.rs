@@ -393,6 +393,13 @@ impl Setting {
                 "How many commands may wait at the leader to be written to the log, not counting renewals. Further \
                  commands are refused as overloaded",
             ),
+            Self::ClientBytesMax => (
+                "client_bytes_max",
+                Some("671088640"),
+                ValueKind::Number { least: 1 << 20, most: 1 << 40 },
+                "The memory for the connections, waiters, watches and unfinished requests of all protocols together, \
+                 in bytes. When it is used up, the node refuses more of them, but still serves renewals and releases",
+            ),
         }
     }
 }

@@ -1,8 +1,12 @@
 //! Metrics of client connections and their traffic.
 
 use crate::metrics::row::{Row, Section, label};
+use kunci_process::MemoryPool;
 
 pub(super) const SECTION: Section = Section { title: "Connections", rows: ROWS, below: "" };
+
+const POOLS: [(&str, MemoryPool); 2] =
+    [("connections", MemoryPool::Connections), ("requests", MemoryPool::Requests)];
 
 const ROWS: &[Row] = &[
     Row::gauge(
@@ -39,6 +43,27 @@ const ROWS: &[Row] = &[
             from.protocols()
                 .for_each(|(protocol, measures)| out.under(&[("protocol", protocol)], measures.opened.get()));
         },
+    ),
+    Row::gauge(
+        "kunci_client_bytes",
+        &[label("pool", "`connections`, `requests`")],
+        "The [memory](policy.md#memory) that is reserved for clients.",
+        |from, out| {
+            for (name, pool) in POOLS {
+                out.under(&[("pool", name)], from.more.memory.used_bytes(pool) as u64);
+            }
+        },
+    ),
+    Row::gauge("kunci_client_bytes_max", &[label("pool", "")], "The limit on that memory.", |from, out| {
+        for (name, pool) in POOLS {
+            out.under(&[("pool", name)], from.more.memory.bytes_max(pool) as u64);
+        }
+    }),
+    Row::counter(
+        "kunci_client_memory_shortages_total",
+        &[],
+        "Times that a client was refused or slowed down because of that limit.",
+        |from, out| out.one(from.more.memory.shortages()),
     ),
     Row::gauge(
         "kunci_key_watches",

@@ -24,6 +24,8 @@ use tokio::time::Instant;
 const LINES_AT_ONCE: usize = 128;
 /// While the peer hasn't read this many bytes, no further request of it is processed.
 const UNREAD_BYTES_MANY: usize = 64 << 10;
+/// While the node is short of memory, so many responses may wait behind those of waiters.
+const HELD_BACK_MAX: usize = 8;
 
 impl<S: ClientStream> Connection<'_, S> {
     /// Starts requests while there are some and the limits allow it, but not so many at once that other connections
@@ -34,7 +36,9 @@ impl<S: ClientStream> Connection<'_, S> {
         }
         self.is_drained = false;
         for _ in 0..LINES_AT_ONCE {
-            if !self.has_room() {
+            // Without input no memory is needed, and the connection must go on being read.
+            let may_go_on = if self.lines.has_begun() { self.has_room() } else { self.is_within_limits() };
+            if !may_go_on {
                 break;
             }
             let Some(came) = self.lines.next() else {
@@ -53,10 +57,26 @@ impl<S: ClientStream> Connection<'_, S> {
     }
 
     /// Whether another request may be taken.
-    pub(super) fn has_room(&self) -> bool {
+    pub(super) fn has_room(&mut self) -> bool {
+        self.is_within_limits()
+            && (self.memory.reserve_requests(self.in_progress() + 1)
+                || (self.is_at_rest() && self.in_progress() < HELD_BACK_MAX))
+    }
+
+    /// Whether only the end of a wait could make room for its next request, which may be a renewal. Ask [`Self::has_room`] first.
+    pub(super) fn is_stuck(&self) -> bool {
+        !self.is_drained && self.lines.has_begun() && self.is_within_limits() && self.is_at_rest()
+    }
+
+    fn is_within_limits(&self) -> bool {
         self.held.is_none()
             && self.order.len() < self.shared.limits.in_flight_max
             && self.output.len() < UNREAD_BYTES_MANY
+    }
+
+    /// Whether no request is being carried out, and all responses that are due have been sent.
+    fn is_at_rest(&self) -> bool {
+        self.calls.is_empty() && self.batch.is_empty() && self.output.len() == 0
     }
 
     /// Starts a request. `waited` is its deadline, if it was already held back to wait for a leader.
@@ -91,10 +111,9 @@ impl<S: ClientStream> Connection<'_, S> {
             }
         }
         self.changes = None;
-        if let Some(Request::Acquire(Acquire { request_id: None, .. })) = request
-            && let Some(problem) = self.stream.input().and_then(|input| late::refusal(&input.delay()))
+        if let Some(Request::Acquire(acquire)) = request
+            && let Some(problem) = self.refusal_of(acquire)
         {
-            self.was_late = true;
             let Refused { problem, position } = *self.shared.refuse(problem);
             return self.answer(subject, tag, CallEnd::at((problem.into(), position)));
         }
@@ -133,6 +152,22 @@ impl<S: ClientStream> Connection<'_, S> {
             }
             (None, ClientLine::Session(..)) => self.answer_due(place, Some(no_cluster(shared))),
         }
+    }
+
+    /// Refuses an acquire that is late, or for whose wait the node has no memory.
+    fn refusal_of(&mut self, Acquire { wait, request_id, .. }: &Acquire) -> Option<Problem> {
+        if request_id.is_none()
+            && let Some(problem) = self.stream.input().and_then(|input| late::refusal(&input.delay()))
+        {
+            self.was_late = true;
+            return Some(problem);
+        }
+        if *wait == WaitFor::Once {
+            return None;
+        }
+        let why = self.memory.reserve_waiters(self.order.len() + 1).err()?;
+        let request_id = request_id.as_ref().map(ToString::to_string);
+        Some(Problem { request_id, ..Problem::new(Code::Overloaded, why.to_string()) })
     }
 
     fn begin_about_session(&mut self, service: &Service, place: AnswerSlot, mut request: SessionRequest) {
@@ -212,7 +247,8 @@ impl<S: ClientStream> Connection<'_, S> {
         self.start_batch();
         let (service, from, ends) = (service.clone(), self.peer.source.clone(), self.wait_ends.clone());
         self.calls.push(alone(place, async move {
-            let work = async { until_end(&service, service.change(change, &from).await, &ends).await };
+            let work =
+                async { until_end(&service, Box::pin(service.change(change, &from)).await, &ends).await };
             trace.follow("a request came over the native protocol", work).await
         }));
     }
@@ -232,8 +268,7 @@ impl<S: ClientStream> Connection<'_, S> {
     /// Starts the current batch.
     fn start_batch(&mut self) {
         if let Some(service) = self.shared.service.get() {
-            self.calls
-                .extend(self.batch.begin(service, &self.peer.source, &self.wait_ends).into_iter().flatten());
+            self.calls.extend(self.batch.begin(service, &self.peer.source).into_iter().flatten());
             self.calls.extend(self.batch.relayed.begin(service, &self.peer.source, self.ends.sender()));
         }
     }

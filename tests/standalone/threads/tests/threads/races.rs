@@ -40,11 +40,11 @@ pub(crate) const ALL: [Race; 20] = [
 pub(crate) const REGISTERED_LATE: Race = Race {
     name: "a call registers only when it begins to wait",
     file: "pending_calls.rs",
-    before: "(&mut self.answer).await.ok()",
+    before: "std::future::poll_fn(|cx| self.poll_ended(cx)).await;",
     code: "if INJECTED {
         let (sender, answer) = oneshot::channel();
         self.calls.calls().insert(self.attempt, sender);
-        self.answer = answer;
+        self.answer = AwaitedAnswer::Pending(answer);
     }",
 };
 
