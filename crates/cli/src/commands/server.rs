@@ -12,6 +12,13 @@ use kunci_server::config::{ConfigError, Layers, Settings};
 use kunci_server::node::{self, NodeEnd, make_files_private};
 use kunci_server::stderr;
 use kunci_supervision::orphans::Orphans;
+use std::time::Duration;
+
+/// How often a node returns its unused memory to the system.
+const PURGE_EVERY: Duration = Duration::from_secs(1);
+/// How many partly free pages of one size a thread takes back for itself. Without a limit, an idle thread would keep all the pages
+/// of a burst, because only a page's owner learns that other threads have emptied it.
+const OWN_PAGES_MAX: std::ffi::c_long = 8;
 
 /// What `kunci server --help` says after its options.
 const AFTER_HELP: &str = "\
@@ -36,6 +43,7 @@ pub(crate) fn run(args: ServerArgs, warnings: Vec<String>) -> Result<Exit, Failu
     let refused = |error| warnings.iter().fold(unusable(error), |failure, warning| failure.and(warning));
     let given = read().map_err(refused)?;
     let settings = Settings::check(&given).map_err(refused)?;
+    mimalloc::option_set(mimalloc::sys::mi_option_page_max_reclaim, OWN_PAGES_MAX);
     make_files_private();
     ignore_terminal_output_stop();
     stderr::start().map_err(|error| {
@@ -49,6 +57,7 @@ pub(crate) fn run(args: ServerArgs, warnings: Vec<String>) -> Result<Exit, Failu
         .build()
         .map_err(|error| Failure::new(Exit::Refused, format!("start the runtime: {error}")))?;
     runtime.spawn(async { Orphans::of_this_process().bury_all().await });
+    runtime.spawn(purge_memory());
     let ended = runtime.block_on(node::run(&settings, given, Box::new(read), warnings));
     // The remaining tasks have nothing left to do, and a second signal mustn't wait for them.
     runtime.shutdown_background();
@@ -57,6 +66,15 @@ pub(crate) fn run(args: ServerArgs, warnings: Vec<String>) -> Result<Exit, Failu
         NodeEnd::AtOnce(signal) => Ok(Exit::Signal(signal)),
         NodeEnd::NotStarted => Ok(Exit::Refused),
         NodeEnd::Failed => Ok(Exit::Fatal),
+    }
+}
+
+/// mimalloc returns freed pages only while it allocates others, so a node that is idle after a burst would keep them.
+async fn purge_memory() {
+    loop {
+        tokio::time::sleep(PURGE_EVERY).await;
+        // After a large burst this takes too long for a worker.
+        drop(tokio::task::spawn_blocking(|| mimalloc::collect(false)).await);
     }
 }
 
