@@ -60,6 +60,7 @@ jobs:
           - foreign 4
           - foreign 5
           - fairness
+          - memory
           - libraries
           - integrations
           - interfaces

@@ -123,6 +123,16 @@ pub(crate) const JOBS: &[Job] = &[
         stages: &[in_order!["{dist}", "{shipped} cargo xtask fairness"]],
     },
     Job {
+        name: "memory",
+        about: "Each kind of load at its limit, under a cap of 2 GiB",
+        parts: 1,
+        stages: &[in_order![
+            "{dist}",
+            "{shipped} cargo xtask memory",
+            "{shipped} cargo xtask memory --tls --only mixture"
+        ]],
+    },
+    Job {
         name: "libraries",
         about: "The libraries' tests, their scenarios with sessions, and their packages",
         parts: 1,

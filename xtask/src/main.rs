@@ -18,6 +18,7 @@ mod fuzz;
 mod links;
 mod lint;
 mod long_run;
+mod memory;
 mod native_package;
 mod openapi;
 mod optimised;
@@ -178,6 +179,13 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Check that no load within the default limits takes a node beyond 2 GiB of memory.
+    #[command(disable_help_flag = true)]
+    Memory {
+        /// Arguments for tests/programs/memory/run.py: `--only waiters`, for example.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Build `kunci` as it is shipped, into target/shipped/PLATFORM.
     ///
     /// For Linux it is static, and a backtrace has names and lines only where kunci.debug is beside it.
@@ -260,6 +268,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Conformance { arguments } => sdk::conformance(&repo, arguments),
         Task::Foreign { arguments } => foreign::run(&repo, arguments),
         Task::Fairness { arguments } => fairness::run(&repo, arguments),
+        Task::Memory { arguments } => memory::run(&repo, arguments),
         Task::Dist { platforms } => dist::run(&repo, platforms),
         Task::Pgo { instrumented } => pgo::record(&repo, instrumented.as_deref()),
         Task::Package { kind, program } => native_package::run(&repo, *kind, program.as_deref()),
