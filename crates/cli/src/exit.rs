@@ -48,8 +48,6 @@ pub(crate) enum Exit {
     Unwritten,
     /// `apply --dry-run`: the cluster differs from the file.
     Drift,
-    /// `close`: the closure is in force, but some clients may get a lock in spite of it.
-    PartlyClosed,
     /// `server`: the node ended by itself.
     Fatal,
     /// `exec`: another client had the lock, it was closed, or its job had no attempt left.
@@ -78,7 +76,6 @@ impl Exit {
             Self::Usage => USAGE,
             Self::Unknown => 3,
             Self::Drift => 4,
-            Self::PartlyClosed => 5,
             Self::Unavailable => 69,
             Self::Fatal => 70,
             Self::Unwritten => 74,
@@ -254,7 +251,7 @@ mod tests {
             listed(&section.lines().filter_map(|line| line.strip_prefix('|')).collect::<Vec<_>>().join("\n"))
         };
         let mut of_commands = listed(CODES);
-        of_commands.extend([Exit::Drift, Exit::PartlyClosed].map(Exit::code));
+        of_commands.push(Exit::Drift.code());
         of_commands.sort_unstable();
         assert_eq!(below("Exit codes of a command"), of_commands);
         assert_eq!(below("Exit codes of a job"), listed(crate::wrappers::exec::AFTER_HELP));

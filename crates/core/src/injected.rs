@@ -98,6 +98,10 @@ pub enum Bug {
     GateUnseen,
     /// The znodes of a semaphore don't hold its name.
     SemaphoreUnseen,
+    /// A request for a lease doesn't see the etcd clients that queue for its name.
+    LeaseBesideEtcdQueue,
+    /// A ZooKeeper contender that leaves a closed lock gives the next one its turn.
+    ClosedPlaceNotKept,
     /// The ACL of a znode permits everything.
     AclIgnored,
     /// Clients see the keys of an unfinished import.

@@ -1,7 +1,5 @@
 //! `kunci close`: creates a closure, a maintenance block that stops new grants for a resource or a prefix.
 
-mod exceptions;
-
 use crate::cluster::federation::check_confirmed;
 use crate::cluster::trouble::explain_delay;
 use crate::exit::{CODES, Exit, Failure};
@@ -21,9 +19,7 @@ holders remain. Waiters keep their places until their waits time out. An acquire
 is refused with your reason. To change the duration or the reason, run the command again. You need
 the right `force` for all resources that you close.
 
-Some clients decide by themselves that they have a lock, and kunci can't stop them all: ZooKeeper
-clients that already wait, and Redis semaphores that keep their permits in a number or a list. If
-the command finds any, it names one and exits with 5. The closure is in force all the same.
+A closure also stops the locks and semaphores of Redis, etcd and ZooKeeper clients.
 
   kunci close orders/ --prefix --for 2h --reason migration   block new grants for two hours
   kunci closures                                             list what is closed
@@ -65,7 +61,6 @@ pub(crate) async fn run(args: &CloseArgs, output: &Output) -> Result<Exit, Failu
     output.answer(&closed, |closed| kinds::closure(&closed.body.closure))?;
     check_confirmed(&closed.unconfirmed_cells)?;
     names::note_on_path(scope.as_str()).iter().for_each(|note| output.message(note));
-    exceptions::check(&args.ask.reads()?, &scope, output).await?;
     Ok(Exit::Done)
 }
 

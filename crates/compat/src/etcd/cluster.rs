@@ -11,8 +11,9 @@ use kunci_api::wire::{AccessToken, Code};
 use kunci_types::{NodeId, Revision};
 use tonic::Status;
 
-/// The etcd version whose API this is. Clients choose their URL paths by it.
-pub(crate) const ETCD_VERSION: &str = "3.5.0";
+/// The etcd version whose API this is. Clients choose their URL paths by it, and with `RejectOldCluster` Go's client refuses a
+/// version that is more than one release behind its own.
+pub(crate) const ETCD_VERSION: &str = "3.6.0";
 
 impl EtcdCall {
     /// The cluster as this node knows it.

@@ -2,6 +2,8 @@
 
 use crate::Keys;
 use crate::redis::draft::{Footprint, NameSource, NameState};
+use crate::redis::number::integer;
+use crate::redis::value::RedisType;
 use kunci_api::wire::{Code, Problem};
 use kunci_core::key::{KeyLife, OperationResult};
 use kunci_types::ResourceName;
@@ -104,6 +106,13 @@ impl<'a> NameKnowledge<'a> {
             return false;
         };
         let (name, remaining_ms) = (ResourceName::from_log(name), problem.remaining_ms.unwrap_or(BLOCKED_MS));
+        // Closed permits must not look absent: a command would report a change that it hasn't made, or wait for ever.
+        if let Some(NameState::Held(key)) = self.facts.get(&name).or_else(|| self.guesses.get(&name))
+            && problem.code == Code::Closed
+            && (RedisType::of(&key.value) == RedisType::List || integer(key.value.as_bytes()).is_ok())
+        {
+            return false;
+        }
         let state =
             NameState::Blocked { code: problem.code.as_str(), remaining_ms: remaining_ms.min(BLOCKED_MS) };
         self.facts = BTreeMap::from([(name.clone(), state.clone())]);

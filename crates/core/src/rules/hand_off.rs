@@ -42,6 +42,7 @@ impl LockTable {
 
     /// As [`Self::hand_off`], for the name of a deleted ephemeral znode, its parent's and its semaphore's.
     pub(crate) fn hand_off_znode(&mut self, effects: &mut Effects, name: ResourceName) -> usize {
+        self.keep_place(effects, &name);
         let parent = ResourceName::from_log(parent_of(name.as_str()));
         let semaphore = semaphore_of(name.as_str())
             .filter(|_| self.feature_level() >= FeatureLevel::RECIPES)
@@ -57,12 +58,14 @@ impl LockTable {
         }
     }
 
-    /// The first resource from a bound on that has a queue or a gate.
+    /// The first resource from a bound on that has a queue, a gate or a kept place.
     fn next_awaited(&self, from: Bound<&ResourceName>) -> Option<&ResourceName> {
         let (index, rest) = (self.store.index(), (from, Bound::Unbounded));
         let queued = index.queues.range::<ResourceName, _>(rest).next().map(|(resource, _)| resource);
         let gated = index.tree.gated.range::<ResourceName, _>(rest).next().map(|(resource, _)| resource);
-        queued.into_iter().chain(gated).min()
+        let kept = index.tree.kept_places.range::<ResourceName, _>(rest).next().map(|(resource, _)| resource);
+        let kept = kept.filter(|_| self.feature_level() >= FeatureLevel::ONE_LOCK_PER_NAME);
+        queued.into_iter().chain(gated).chain(kept).min()
     }
 
     /// Serves one queue, and adds to `further` the other resources whose queues have changed by that.
@@ -117,7 +120,7 @@ impl LockTable {
                 break;
             }
         }
-        answers + self.open_gates(effects, resource, further)
+        answers + self.free_kept_places(effects, resource) + self.open_gates(effects, resource, further)
     }
 
     /// Serves the queues of all resources whose names are `from` or later. If they are too many for one entry, the next entries

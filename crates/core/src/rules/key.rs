@@ -3,6 +3,7 @@
 pub(crate) mod change;
 pub(crate) mod decide;
 mod end;
+mod etcd_queue;
 pub(crate) mod hidden;
 mod queue_view;
 mod read;

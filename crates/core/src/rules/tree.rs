@@ -4,4 +4,5 @@ mod change;
 mod check;
 mod decide;
 mod gate;
+mod kept_place;
 pub(crate) mod read;

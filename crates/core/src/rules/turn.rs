@@ -27,7 +27,7 @@ impl LockTable {
         let fits = |resource| {
             self.store.shown_occupants(resource).is_none_or(|occupants| {
                 occupants.holdings().is_some_and(|holdings| holdings.fits(locks.mode(), holders_max))
-            })
+            }) && self.etcd_holder(resource).is_none()
         };
         let arrived_before = |other| self.store.waiter(request).is_some_and(|waiter| waiter.place < other);
         let is_first = |resource| {
@@ -75,6 +75,7 @@ impl LockTable {
             self.store
                 .occupants(name)
                 .is_some_and(|occupants| occupants.key().is_none_or(|key| !key.is_znode()))
+                || self.etcd_holder(name).is_some()
                 || places.any(|place| *place < znode.stat.created)
                 || self.head.closures.over(name).is_some()
         })
@@ -113,7 +114,8 @@ impl View<'_> {
         if let Some(closure) = self.head.closures.over(resource) {
             return Obstacle::Closed(closure.seen_at(now));
         }
-        let Some(occupants) = self.store.shown_occupants(resource) else {
+        let Some(occupants) = self.store.shown_occupants(resource).or_else(|| self.etcd_holder(resource))
+        else {
             return Obstacle::WaitersAhead { queue_length };
         };
         self.holder_of(occupants, queue_length).map_or_else(

@@ -3,6 +3,7 @@
 //! The lock table only keeps a closed name from getting a key. The leader also refuses:
 //!
 //! - a new field or member of a Redis hash, set or sorted set, which is how a semaphore or a read lock gets one more holder;
+//! - a permit that is taken from a Redis list or number;
 //! - a new key in etcd's queue for a closed lock, and the read that tells a waiter of that queue that no key is ahead of it;
 //! - an ephemeral znode without a sequence number, which can't wait behind a gate.
 //!
@@ -12,11 +13,14 @@ use super::{AdmittedCall, Refused, Service};
 use kunci_compat::etcd::awaited_queue;
 use kunci_compat::redis::{adds_member, has_members};
 use kunci_core::key::tree::{ZnodeMode, ZnodeWrite, parent_of};
-use kunci_core::key::{KeyLife, KeyOperation, KeyRefusal, KeyReply, KeyRequest, Put, queue_of_key};
+use kunci_core::key::{
+    KeyLife, KeyOperation, KeyRefusal, KeyReply, KeyRequest, KeySelection, Put, Transaction, ValueTag,
+    queue_of_key,
+};
 use kunci_core::reply::Obstacle;
 use kunci_core::view::View;
 use kunci_replica::LogAnswer;
-use kunci_types::{Origin, ResourceName};
+use kunci_types::{KeyValue, Origin, ResourceName, ValueForm};
 
 impl Service {
     /// Has the replica decide a request, unless a closure forbids it.
@@ -53,6 +57,8 @@ impl Service {
 fn writes_closed_lock(view: &View<'_>, request: &KeyRequest) -> bool {
     !view.closures().is_empty()
         && (closed_znode(view, request).is_some()
+            || closed_permits(view, request.transaction().into_iter().flat_map(Transaction::operations))
+                .is_some()
             || request.puts().any(|put| closed_put(view, put).is_some()))
 }
 
@@ -66,10 +72,57 @@ fn refused_write(view: &View<'_>, request: &KeyRequest, origin: &Origin) -> Opti
     let is_grant =
         |put: &Put| view.key(&put.name).is_none_or(|before| adds_member(&before.value, &put.value));
     let branch = if succeeds { &asked.then } else { &asked.otherwise };
-    branch.iter().find_map(|operation| match operation {
+    let granted = branch.iter().find_map(|operation| match operation {
         KeyOperation::Put(put) if is_grant(put) => closed_put(view, put),
         KeyOperation::Put(_) | KeyOperation::Range(_) | KeyOperation::Delete(_) => None,
+    });
+    let is_release = branch.iter().any(|operation| is_part_of_release(view, operation));
+    granted.or_else(|| closed_permits(view, branch.iter()).filter(|_| !is_release))
+}
+
+/// Whether an operation wakes waiters, or deletes a lock. Such a script may also return a permit, or tidy up a queue.
+fn is_part_of_release(view: &View<'_>, operation: &KeyOperation) -> bool {
+    match operation {
+        KeyOperation::Put(put) => {
+            put.value.form().is_signal() && ValueTag::of(&put.value).has(ValueTag::EXEMPT)
+        }
+        KeyOperation::Delete(KeySelection::One(name)) => {
+            view.key(name).is_some_and(|key| !is_list(&key.value))
+        }
+        KeyOperation::Delete(_) | KeyOperation::Range(_) => false,
+    }
+}
+
+/// The closure of a list that these operations shorten, or of a number that they count and that isn't only ever increased.
+///
+/// Some semaphores count their free permits and others the taken ones, so such a number changes in neither direction.
+fn closed_permits<'a>(
+    view: &View<'_>,
+    mut operations: impl Iterator<Item = &'a KeyOperation>,
+) -> Option<KeyRefusal> {
+    operations.find_map(|operation| {
+        let (name, after) = match operation {
+            KeyOperation::Put(put) => (&put.name, Some(&put.value)),
+            KeyOperation::Delete(KeySelection::One(name)) => (name, None),
+            KeyOperation::Delete(_) | KeyOperation::Range(_) => return None,
+        };
+        let before = view.key(name)?;
+        let takes = if is_list(&before.value) {
+            let wakes_waiters =
+                ValueTag::of(&before.value).has(ValueTag::EXEMPT) && before.remaining_ms.is_some();
+            !wakes_waiters && after.is_none_or(|after| after.as_bytes().len() < before.value.as_bytes().len())
+        } else {
+            let counted = ValueTag::COUNTER.with(ValueTag::DECREASED);
+            after.is_some_and(|after| {
+                ValueTag::of(after).only(counted) == counted && after.as_bytes() != before.value.as_bytes()
+            })
+        };
+        closed(view, name.as_str()).filter(|_| takes)
     })
+}
+
+fn is_list(value: &KeyValue) -> bool {
+    value.form() == ValueForm::List && !has_members(value)
 }
 
 /// The closure of the lock with several keys or members to which a put belongs.

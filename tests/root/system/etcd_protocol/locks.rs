@@ -79,7 +79,7 @@ async fn a_closure_keeps_new_clients_out_and_waiters_in_their_places() {
         let waiter = client.lock("q", client.grant(600).await.unwrap());
         let token = client.queue("q", 2).await[1].create_revision;
         let closed = run(&mut nodes.command(&format!("close {scope} --reason repair")));
-        assert!(closed.code == Some(0) && closed.stderr.contains("already wait"), "{}", closed.stderr);
+        assert!(closed.code == Some(0) && closed.stderr.is_empty(), "{}", closed.stderr);
 
         let lease = client.grant(600).await.unwrap();
         let refused = client.put(&format!("q/{lease:x}"), lease).await.unwrap_err();
@@ -110,6 +110,24 @@ async fn a_closure_keeps_new_clients_out_and_waiters_in_their_places() {
         }
         client.unlock(&waiter.await.unwrap().unwrap().key).await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn a_lock_and_a_native_lock_of_one_name_exclude_each_other() {
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let client = Client::to(nodes.address(0)).await;
+    let held = client.locked("q", client.grant(600).await.unwrap()).await;
+    let refused = run(&mut nodes.command("exec q --try -- true"));
+    assert!(refused.code == Some(75) && refused.stderr.contains("etcd:"), "{refused:?}");
+    client.unlock(&held).await.unwrap();
+
+    let lease: serde_json::Value =
+        serde_json::from_str(&nodes.done("acquire q --ttl 10m --json").stdout).unwrap();
+    let waiter = client.lock("q", client.grant(600).await.unwrap());
+    tokio::time::sleep(Duration::from_millis(300)).await;
+    assert!(!waiter.is_finished());
+    nodes.done(&format!("release q -- {}", lease["leaseId"].as_str().unwrap()));
+    waiter.await.unwrap().unwrap();
 }
 
 #[tokio::test]

@@ -74,38 +74,42 @@ fn a_closed_lock_with_members_gets_no_new_one_and_its_holders_renew_and_release(
 }
 
 #[test]
-fn close_exits_with_5_if_a_number_or_a_list_may_hold_permits() {
+fn a_closed_list_or_number_gives_no_permit_and_takes_one_back() {
     let nodes = Cluster::of(1).flags(PROTOCOLS).start();
     let mut client = Client::to(nodes.address(0));
     for command in [
-        "INCR a/invoice",
-        "SET a/lock me PX 600000",
-        "DECR b/taken",
-        "RPUSH c/permits 1",
-        "EVAL redis.call('set','d/new',3) 0",
+        "INCR invoice",
+        "RPUSH list a",
+        "SET free 3",
+        "INCRBY taken 2",
+        "DECR taken",
+        "SET lock me PX 600000",
     ] {
         assert!(!client.ask(command).starts_with('-'), "{command}");
     }
-    for (scope, named) in [
-        ("a/ --prefix", None),
-        ("a/invoice", None),
-        ("b/taken", Some("number b/taken")),
-        ("c/ --prefix", Some("list c/permits")),
-        ("d/new", Some("number d/new")),
-        ("--all", Some("number b/taken")),
+    let closed = run(&mut nodes.command("close --all --reason work"));
+    assert_eq!((closed.code, closed.stderr.as_str()), (Some(0), ""));
+
+    assert_eq!(client.ask("RPUSH list b"), ":2");
+    for take in [
+        "LPOP list",
+        "LPOP list 2",
+        "BLPOP list 1",
+        "LREM list 0 a",
+        "LTRIM list 1 1",
+        "DECR free",
+        "INCR taken",
     ] {
-        let ran = run(&mut nodes.command(&format!("close {scope} --reason work")));
-        assert!(
-            ran.stdout.contains("is closed") && ran.stderr.contains(named.unwrap_or_default()),
-            "{}",
-            ran.stderr
-        );
-        assert_eq!(
-            (ran.code, ran.stderr.is_empty()),
-            (Some(named.map_or(0, |_| 5)), named.is_none()),
-            "{scope}"
-        );
+        let refused = client.ask(take);
+        assert!(refused.starts_with("-ERR") && refused.contains("closed"), "{take}: {refused}");
     }
+    assert_eq!(client.ask("INCR invoice"), ":2");
+    // The releases of Redisson's semaphore and of its fair lock.
+    assert_eq!(client.ask("EVAL redis.call('publish','woken',1);return(redis.call('incr','taken')) 0"), ":2");
+    assert_eq!(client.ask("EVAL redis.call('lpop','list');return(redis.call('del','lock')) 0"), ":1");
+
+    assert_eq!(run(&mut nodes.command("open --all")).code, Some(0));
+    assert_eq!([client.ask("LLEN list"), client.ask("DECR free")], [":1", ":2"]);
 }
 
 #[test]

@@ -138,7 +138,7 @@ impl Evidence<'_> {
 type Property = (&'static str, fn(&Evidence<'_>) -> Vec<Violation>);
 
 /// Every property of a load.
-const ALL: [Property; 40] = [
+const ALL: [Property; 41] = [
     ("s1_one_holder", s1_one_holder::check),
     ("s2_tokens", s2_tokens::check),
     ("s3_proof", s3_proof::check),
@@ -169,6 +169,7 @@ const ALL: [Property; 40] = [
     ("key_counters", key_counters::check),
     ("key_redlock", key_redlock::check),
     ("znode_one_holder", znodes::one_holder),
+    ("znode_closures", znodes::closures),
     ("znode_doubts_first", znodes::doubts_first),
     ("znode_writes", znodes::writes),
     ("znode_reads", znodes::reads),

@@ -67,6 +67,7 @@ impl LockTable {
                     self.hand_off_znode(effects, key.name.clone());
                 } else {
                     self.hand_off(effects, &key.name.clone().into());
+                    self.hand_off_etcd_locks(effects, [&key.name].into_iter());
                 }
             }
         }

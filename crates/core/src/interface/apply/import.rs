@@ -91,6 +91,7 @@ impl LockTable {
                 let key = self.used_names(scope).find(|name| self.store.key(name).is_some()).cloned();
                 if let Some(name) = key {
                     self.end_key(effects, &name, KeyEnding::Released);
+                    self.hand_off_etcd_locks(effects, [&name].into_iter());
                     self.hand_off_znode(effects, name);
                 } else if let Some(name) = self.store.records().znodes.leaf_in(scope).cloned() {
                     let revision = self.next_revision();

@@ -72,6 +72,14 @@ impl LockTable {
                 KeyOperation::Delete(_) => self.hand_off_deleted(effects, &result.keys),
             }
         }
+        // The result of a put or a delete has the keys as they were.
+        let writes = branch
+            .operations
+            .iter()
+            .zip(&results)
+            .filter(|(operation, _)| !matches!(operation, KeyOperation::Range(_)));
+        let before = writes.flat_map(|(_, result)| &result.keys).filter(|key| key.session.is_some());
+        self.hand_off_etcd_locks(effects, before.map(|key| &key.name));
         TransactionOutcome { succeeded: branch.succeeded, results }
     }
 }

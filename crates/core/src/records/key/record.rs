@@ -33,6 +33,16 @@ pub(crate) enum KeyEnd {
 }
 
 impl KeyEnd {
+    /// Whether a key with this end and value is etcd's. The Redis protocol has no sessions, and tags each key that it leaves without
+    /// an end.
+    pub(crate) fn is_of_etcd(self, value: &KeyValue) -> bool {
+        match self {
+            Self::Session(_) => !ValueTag::of(value).has(ValueTag::ZNODE),
+            Self::Never => value.tag() == 0,
+            Self::Time(_) => false,
+        }
+    }
+
     /// Whether a key with this end and value can't move, because its holder wouldn't learn that it is no longer extended. That is
     /// so in a session, and for a hash with a TTL, which is a lock of Redisson.
     pub(crate) fn is_tied_to_cell(self, value: &KeyValue) -> bool {
@@ -58,13 +68,9 @@ impl KeyRecord {
         }
     }
 
-    /// Whether etcd's prefixes select it. The Redis protocol has no sessions, and tags each key that it leaves without an end.
+    /// Whether etcd's prefixes select it.
     pub(crate) fn is_of_etcd(&self) -> bool {
-        match self.end {
-            KeyEnd::Session(_) => !self.is_znode(),
-            KeyEnd::Never => self.value.tag() == 0,
-            KeyEnd::Time(_) => false,
-        }
+        self.end.is_of_etcd(&self.value)
     }
 
     /// Whether it stands for an ephemeral znode. To clients of Redis and etcd it is then a lease.

@@ -32,7 +32,10 @@ pub(crate) struct RecipeChild<'a> {
 
 impl<'a> RecipeChild<'a> {
     pub(crate) fn parse(name: &'a str) -> Option<Self> {
-        let rest = after_random_prefix(split(name).1)?;
+        Self::with_rest(name, after_random_prefix(split(name).1)?)
+    }
+
+    fn with_rest(name: &'a str, rest: &'a str) -> Option<Self> {
         let (marker, digits) = rest.split_at_checked(rest.len().checked_sub(SEQUENCE_DIGITS)?)?;
         Some(Self { name, marker, number: digits.parse().ok()? })
     }
@@ -52,6 +55,22 @@ impl<'a> RecipeChild<'a> {
         Some(ResourceName::from_log(&format!("{stem}{:010}", self.number.checked_add(1)?)))
     }
 
+    /// Whether it is a later sibling of `other`.
+    pub(crate) fn follows(&self, other: &Self) -> bool {
+        self.number > other.number && split(self.name).0 == split(other.name).0
+    }
+
+    /// The name of the znode with which a closure keeps its place.
+    pub(crate) fn kept_place(&self) -> ResourceName {
+        let above = &self.name[..self.name.len() - split(self.name).1.len()];
+        ResourceName::from_log(&format!("{above}{GATE_PREFIX}{}{:010}", self.marker, self.number))
+    }
+
+    fn semaphore(&self) -> Option<&'a str> {
+        let mut parents = SEMAPHORE_PARENTS.iter().filter(|(_, marker)| *marker == self.marker);
+        parents.find_map(|(end, _)| split(self.name).0.strip_suffix(end))
+    }
+
     pub(crate) fn gate(&self) -> Option<ResourceName> {
         let (_, marker) = MARKERS.iter().find(|(own, _)| *own == self.marker)?;
         let (above, number) = (self.name.strip_suffix(split(self.name).1)?, self.number.checked_sub(1)?);
@@ -61,10 +80,19 @@ impl<'a> RecipeChild<'a> {
 
 /// The name of the semaphore that has this contender or lease.
 pub(crate) fn semaphore_of(name: &str) -> Option<&str> {
-    SEMAPHORE_PARENTS.iter().find_map(|(end, marker)| {
-        let semaphore = split(name).0.strip_suffix(end)?;
-        (RecipeChild::parse(name)?.marker == *marker).then_some(semaphore)
-    })
+    RecipeChild::parse(name)?.semaphore()
+}
+
+/// The names whose closure a kept place serves: its parent's, its semaphore's and its own. Any other znode has none.
+pub(crate) fn names_of_kept_place(name: &str) -> impl Iterator<Item = ResourceName> {
+    let (parent, last) = split(name);
+    let place = last.strip_prefix(GATE_PREFIX).and_then(|rest| RecipeChild::with_rest(name, rest));
+    let place = place.filter(|place| place.is_contender() || place.semaphore().is_some());
+    place
+        .into_iter()
+        .flat_map(move |place| [Some(parent), place.semaphore(), Some(name)])
+        .flatten()
+        .map(ResourceName::from_log)
 }
 
 /// A name without what a recipe may have appended to the path that its program gave it.

@@ -145,7 +145,8 @@ impl LockTable {
         let hand_off = |name| {
             if has_znodes { self.hand_off_znode(effects, name) } else { self.hand_off(effects, &name.into()) }
         };
-        names.len() + names.into_iter().map(hand_off).sum::<usize>()
+        let answers = names.iter().cloned().map(hand_off).sum::<usize>();
+        names.len() + answers + self.hand_off_etcd_locks(effects, names.iter())
     }
 
     /// Ends a key whose time is over, unless the failover grace extends it. Returns how many waiters were answered as a result.

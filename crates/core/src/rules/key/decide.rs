@@ -174,6 +174,7 @@ impl View<'_> {
         }
         self.check_room_for_keys(&created, &grown, origin).map_err(KeyRefusal::OverLimit)?;
         self.check_room_in_sessions(&branch).map_err(KeyRefusal::OverLimit)?;
+        self.check_etcd_queues(&branch)?;
         Ok(KeyDecision::Write(branch))
     }
 

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use kunci_types::{KeyValue, ResourceName, Revision, ValueForm};
 
 /// The data of a gate, which recipes show as the id of a participant.
-const GATE_DATA: &[u8] = b"kunci";
+pub(super) const GATE_DATA: &[u8] = b"kunci";
 
 /// The children of a znode at one revision. It shares the table's structure, so it can be read while the table changes.
 #[derive(Debug)]

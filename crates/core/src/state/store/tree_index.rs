@@ -1,6 +1,7 @@
 //! The indexes of znodes.
 
 use super::usage::Delta;
+use crate::records::znode::recipe::names_of_kept_place;
 use crate::records::znode::{Znode, ZnodeClaim, parent_of};
 use alloc::collections::{BTreeMap, BTreeSet};
 use kunci_types::{ClusterTime, FencingToken, ResourceName, Revision};
@@ -13,6 +14,8 @@ pub(crate) struct TreeIndex {
     pub(crate) gated: BTreeMap<ResourceName, BTreeMap<Revision, ResourceName>>,
     /// The gates under each znode, each with that revision of its contender.
     pub(crate) gates: BTreeMap<ResourceName, BTreeMap<ResourceName, Revision>>,
+    /// The places that closures keep, by each name whose closure they serve.
+    pub(crate) kept_places: BTreeMap<ResourceName, BTreeMap<ResourceName, ()>>,
     /// When each empty container ends.
     pub(crate) container_deadlines: BTreeSet<(ClusterTime, ResourceName)>,
     /// The znodes that a snapshot has: those that clients created, and the root once it has changed.
@@ -29,6 +32,12 @@ impl TreeIndex {
         }
         if let Some(at) = znode.ends_at {
             delta.add(&mut self.container_deadlines, (at, znode.name.clone()));
+        }
+        // A client may have made a znode of such a name. With children it can't be deleted.
+        if znode.stat.session.is_none() && znode.stat.child_count == 0 {
+            for name in names_of_kept_place(znode.name.as_str()) {
+                delta.set_within(&mut self.kept_places, name, znode.name.clone(), &());
+            }
         }
         let created = znode.stat.created;
         if let Some(gate) = znode.gate() {

@@ -77,7 +77,7 @@ def test_a_closed_semaphore_admits_neither_its_waiter_nor_a_new_client(node, kaz
         with holder:
             waiting = pool.submit(waiter.acquire, timeout=60)
             until("it waits", lambda: node.command("queue", path[1:])["waiters"])
-            assert subprocess.run(close, capture_output=True, timeout=60, check=False).returncode == 5
+            assert subprocess.run(close, capture_output=True, timeout=60, check=False).returncode == 0
         assert isinstance(waiting.exception(), APIError)
     assert not holder.acquire(blocking=False)
 

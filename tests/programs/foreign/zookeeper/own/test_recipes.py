@@ -57,6 +57,40 @@ def test_kazoos_recipe_gets_its_turn(node, kazoo, obstacle):
         lock.release()
 
 
+@pytest.mark.parametrize(
+    ("library", "held", "wanted"),
+    [("go", "acquire", "acquire"), ("curator", "write", "read"), ("curator", "read", "write")]
+    + [("curator", order, order) for order in ("acquire", "latch", "semaphore")],
+)
+def test_a_programs_waiter_gets_no_turn_while_its_lock_is_closed(node, request, library, held, wanted):
+    holder, waiter = (request.getfixturevalue(library)(node.address) for _ in range(2))
+    holder.ask(f"{held} /jobs/x")
+    waiter.tell(f"{wanted} /jobs/x")
+    until("it waits", lambda: len(node.command("ls")["locks"]) >= (3 if held == "semaphore" else 2))
+    node.command("close", "jobs/x", "--reason", "work")
+    assert holder.ask("release") == "OK"
+    time.sleep(0.5)
+    assert not waiter.answers.qsize()
+    node.command("open", "jobs/x")
+    until("its turn", waiter.answers.qsize)
+
+
+def test_kazoos_waiter_gets_no_turn_while_its_lock_is_closed(node, kazoo):
+    client = kazoo(node.address)
+    for held, wanted in [(client.Lock, client.Lock), (client.WriteLock, client.ReadLock), (client.ReadLock, client.WriteLock)]:
+        holder, waiter = held("/jobs/x"), wanted("/jobs/x")
+        assert holder.acquire()
+        background(waiter.acquire)
+        until("it waits", lambda: len(client.get_children("/jobs/x")) == 2)
+        free = block(node, "closure")
+        holder.release()
+        time.sleep(0.5)
+        assert not waiter.is_acquired
+        free()
+        until("its turn", lambda waiter=waiter: waiter.is_acquired)
+        waiter.release()
+
+
 def test_a_waiter_keeps_its_other_locks_and_its_place_through_a_restart(node, kazoo):
     client, free = kazoo(node.address), block(node, "lease")
     other, lock = client.Lock("/jobs/other"), client.Lock("/jobs/x")

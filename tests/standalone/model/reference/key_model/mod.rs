@@ -3,6 +3,7 @@
 //! It has only the parts of leases that keys interact with: exclusive leases, their waiters and delays, and closures. It shares
 //! no code with the lock table except the types of commands and answers.
 
+mod etcd_queue;
 mod history;
 mod requests;
 mod tests;
@@ -123,7 +124,9 @@ impl KeyModel {
                     continue;
                 }
                 match command {
-                    Command::Keys(asked) => drop(replies.insert(at, (self.ask(asked), self.revision))),
+                    Command::Keys(asked) => {
+                        drop(replies.insert(at, (self.ask_beside_queue(asked), self.revision)))
+                    }
                     Command::TakeOver => self.take_over(before),
                     other => self.carry_out(other),
                 }
@@ -138,7 +141,7 @@ impl KeyModel {
     fn carry_out(&mut self, command: &Command) {
         match command {
             Command::Acquire(acquire) => {
-                if self.obstacle(acquire.locks.first()).is_none() {
+                if self.obstacle_to_lease(acquire.locks.first()).is_none() {
                     if self.has_room(acquire.locks.first(), &[], &[]) {
                         self.grant(acquire);
                     }
@@ -152,6 +155,7 @@ impl KeyModel {
             {
                 self.end(&force.resource, EventName::Forced);
                 self.hand_on(&force.resource);
+                self.hand_on_queued_lock();
             }
             Command::Close(_) => {
                 self.closed.insert(history::name(history::CLOSABLE));
@@ -220,6 +224,7 @@ impl KeyModel {
         names.iter().for_each(|name| self.end(name, how));
         self.sessions.remove(&id);
         names.iter().for_each(|name| self.hand_on(name));
+        self.hand_on_queued_lock();
     }
 
     fn keys_of(&self, id: SessionId) -> Vec<ResourceName> {
@@ -235,12 +240,14 @@ impl KeyModel {
         self.happened(how, [Some(key), None]);
     }
 
-    /// What keeps a name from being taken, as the first word of an `Obstacle`. Nobody waits for a free name.
+    /// What keeps a name from being taken, as the first word of an `Obstacle`. Nobody waits for a free name, but a lease may wait for
+    /// the keys that queue for it.
     fn obstacle(&self, name: &ResourceName) -> Option<&'static str> {
         let all = [
             (self.closed.contains(name), "Closed"),
             (self.names.contains_key(name), "Held"),
             (self.delays.contains_key(name), "LockDelay"),
+            (!self.sessions_in_queue(name).is_empty() && self.is_awaited(name), "Held"),
         ];
         all.into_iter().find(|(applies, _)| *applies).map(|(_, word)| word)
     }
@@ -255,7 +262,7 @@ impl KeyModel {
 
     fn hand_on(&mut self, name: &ResourceName) {
         let first = self.waiters.iter().position(|(acquire, _)| acquire.locks.first() == name);
-        if let Some(first) = first.filter(|_| self.obstacle(name).is_none()) {
+        if let Some(first) = first.filter(|_| self.obstacle_to_lease(name).is_none()) {
             let (acquire, _) = self.waiters.remove(first);
             self.grant(&acquire);
         }

@@ -22,7 +22,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 /// What the histories must reach: errors by their first and last word, events, and answers without an entry.
-const REACHED: [&str; 22] = [
+const REACHED: [&str; 23] = [
     "Blocked Closed",
     "Blocked Held",
     "Blocked LockDelay",
@@ -43,6 +43,7 @@ const REACHED: [&str; 22] = [
     "expired key of a session",
     "TooManyEndless",
     "lease after a key",
+    "lease after an etcd queue",
     "read of keys",
     "read of a try",
 ];
@@ -110,6 +111,12 @@ impl KeyReferences {
                 if key.lease.is_none() && next.lease.is_some() && key.name == next.name)
         };
         self.reached.extend(events.windows(2).any(is_hand_off).then(|| "lease after a key".to_owned()));
+        let is_after_queue = |pair: &[NaiveEvent]| {
+            matches!((&pair[0].states, &pair[1].states), ([Some(key), None], [None, Some(next)])
+                if next.lease.is_some() && key.name.as_str().starts_with(&format!("{}/", next.name)))
+        };
+        self.reached
+            .extend(events.windows(2).any(is_after_queue).then(|| "lease after an etcd queue".to_owned()));
         self.stand_alike();
     }
 

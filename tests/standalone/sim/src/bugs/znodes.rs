@@ -53,6 +53,20 @@ pub(super) static ALL: &[InjectedBug] = &[
         begin: || inject(Bug::SemaphoreUnseen),
     },
     InjectedBug {
+        name: "lease_beside_etcd_queue",
+        what: "the keys that queue for an etcd lock don't keep other protocols from its name",
+        breaks: &["znode_one_holder"],
+        aim: with_rivals,
+        begin: || inject(Bug::LeaseBesideEtcdQueue),
+    },
+    InjectedBug {
+        name: "closed_place_not_kept",
+        what: "a ZooKeeper contender that leaves a closed lock gives the next one its turn",
+        breaks: &["znode_closures"],
+        aim: with_rivals,
+        begin: || inject(Bug::ClosedPlaceNotKept),
+    },
+    InjectedBug {
         name: "acl_ignored",
         what: "the ACL of a znode permits everything",
         breaks: &["znode_writes"],
@@ -76,4 +90,9 @@ fn with_znodes(plan: &mut Plan) {
     plan.has_znodes = true;
     plan.has_local_reads = false;
     plan.fault_every = Duration::from_secs(5);
+}
+
+fn with_rivals(plan: &mut Plan) {
+    with_znodes(plan);
+    (plan.upgrades, plan.has_old_data) = (false, false);
 }

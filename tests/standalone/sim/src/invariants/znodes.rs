@@ -75,3 +75,21 @@ pub(super) fn order(case: &Evidence<'_>) -> Vec<Violation> {
     });
     backwards.map(|text| Violation::new(text, &[])).collect()
 }
+
+/// A lock that is held when it is closed passes to nobody until it is open.
+pub(super) fn closures(case: &Evidence<'_>) -> Vec<Violation> {
+    let znodes = &case.gathered.keys.znodes;
+    let holds = || znodes.holds.iter().filter(|hold| !hold.sure_us.is_empty());
+    let while_held =
+        znodes.closed_us.iter().filter(|closed| holds().any(|hold| hold.sure_us.contains(&closed.start)));
+    let wrong = while_held.filter_map(|closed| {
+        let next =
+            holds().find(|hold| closed.start < hold.sure_us.start && hold.sure_us.start < closed.end)?;
+        let text = format!(
+            "{} gets the lock at {} µs, which is closed during {closed:?} µs",
+            next.by, next.sure_us.start
+        );
+        Some(Violation::new(text, &[]))
+    });
+    wrong.collect()
+}

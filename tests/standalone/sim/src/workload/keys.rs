@@ -9,6 +9,7 @@ mod record;
 mod redis;
 mod redlock;
 mod resp;
+mod rivals;
 mod store;
 mod watcher;
 mod znode_record;
@@ -67,6 +68,12 @@ pub(super) fn begin(shared: &HolderContext, clients: &mut JoinSet<()>) {
             clients.spawn(live(shared.clone(), format!("z{number}"), zookeeper::work));
         }
         clients.spawn(live(shared.clone(), "rival".to_owned(), zookeeper::rival));
+        let plan = shared.sim.plan();
+        // These need feature level 9 from the start, and one cluster.
+        if !plan.upgrades && !plan.has_old_data && plan.cells.is_none() {
+            clients.spawn(live(shared.clone(), "queuer".to_owned(), rivals::queue_through_etcd));
+            clients.spawn(live(shared.clone(), "closer".to_owned(), rivals::close_now_and_then));
+        }
     }
     if !shared.sim.plan().has_keys {
         return;

@@ -5,6 +5,7 @@ mod guardian;
 mod operator;
 mod trials;
 
+pub(super) use operator::Operator;
 pub(crate) use trials::run as run_trial;
 
 use super::holders::{self, HolderContext, ProgramProcess, SURVIVES};

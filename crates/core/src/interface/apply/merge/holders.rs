@@ -171,7 +171,10 @@ impl LockTable {
                 own.terms.locks.clone()
             }
         };
-        rivals.into_iter().map(force).collect()
+        let mut freed: Vec<LockSet> = rivals.into_iter().map(force).collect();
+        freed
+            .extend(self.awaited_etcd_locks(freed.iter().map(LockSet::first)).into_iter().map(LockSet::from));
+        freed
     }
 
     /// Records the end of a lease that was never current here, so that its holder can learn the reason.

@@ -13,6 +13,8 @@ pub(crate) struct ZnodeRecord {
     pub(crate) sure_until_us: BTreeMap<u64, u64>,
     /// The holds of the one lock.
     pub(crate) holds: Vec<ZnodeHold>,
+    /// The times in which that lock was certainly closed.
+    pub(crate) closed_us: Vec<Range<u64>>,
     /// The path of each create whose response was lost, and when its session was resumed.
     pub(crate) lost_creates: Vec<(String, u64)>,
     /// The path of each create that was refused, alone or with its `multi`.

@@ -18,7 +18,7 @@ use wire::{CONTAINER, EPHEMERAL, EPHEMERAL_SEQUENTIAL, NO_NODE, PERSISTENT, READ
 /// A semaphore, whose name the contenders of its inner lock hold too.
 const SEMAPHORE: &str = "/mutex";
 /// The container of the lock's contenders.
-const LOCK: &str = "/mutex/locks";
+pub(super) const LOCK: &str = "/mutex/locks";
 /// A container whose data and children change.
 const GROUP: &str = "/group";
 /// A persistent znode that comes and goes.

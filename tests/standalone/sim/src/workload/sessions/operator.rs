@@ -16,7 +16,7 @@ use tokio::time::timeout;
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 /// An HTTP client on a host of its own.
-pub(super) struct Operator {
+pub(in crate::workload) struct Operator {
     sim: Simulation,
     host: HostNetwork,
     random: Seeded,
@@ -36,7 +36,7 @@ pub(super) async fn work(shared: HolderContext) {
 }
 
 impl Operator {
-    pub(super) fn new(sim: &Simulation, name: &str) -> Self {
+    pub(in crate::workload) fn new(sim: &Simulation, name: &str) -> Self {
         Self { sim: sim.clone(), host: sim.network().attach_host(name), random: sim.random(name) }
     }
 
@@ -53,6 +53,17 @@ impl Operator {
         self.ask(&path, Some(body)).await
     }
 
+    /// Closes a resource for a time. `None` unless a node says that it is closed.
+    pub(in crate::workload) async fn close(
+        &mut self,
+        id: &str,
+        resource: &str,
+        for_ms: u64,
+    ) -> Option<Value> {
+        let body = json!({ "resource": resource, "reason": "a test", "forMs": for_ms });
+        self.send(Method::PUT, &format!("/closures/{id}"), Some(body)).await
+    }
+
     async fn end_something(&mut self) -> Option<Value> {
         let sessions = self.ask("/sessions", None).await?;
         let id = self.random.pick(sessions["sessions"].as_array()?)?["sessionId"].as_str()?;
@@ -67,9 +78,12 @@ impl Operator {
 
     /// Asks any node once: a POST with a body, or else a GET. Returns the body of a successful answer.
     async fn ask(&mut self, path: &str, body: Option<Value>) -> Option<Value> {
+        self.send(if body.is_some() { Method::POST } else { Method::GET }, path, body).await
+    }
+
+    async fn send(&mut self, method: Method, path: &str, body: Option<Value>) -> Option<Value> {
         let (address, token) = (self.random.pick(&self.sim.addresses())?.clone(), access::token(&self.sim));
         let from = CallFrom { host: &self.host, token: token.as_deref() };
-        let method = if body.is_some() { Method::POST } else { Method::GET };
         let answer = timeout(ANSWER_WITHIN, http::call(from, &address, method, path, body.as_ref()))
             .await
             .ok()?
