@@ -1,7 +1,6 @@
 //! The log entry that carries commands.
 
 use crate::records::command::Command;
-use crate::records::feature_level::FeatureLevel;
 use alloc::vec::Vec;
 use kunci_types::{ClusterTime, Origin, WallTime};
 
@@ -23,11 +22,6 @@ impl Entry {
     pub fn new(now: ClusterTime, commands: Vec<Command>) -> Self {
         Self { now, commands, provenance: Provenance::default() }
     }
-}
-
-impl FeatureLevel {
-    /// A log entry has the tickets of its writes to keys, and the master that sentinels name doesn't follow the leader.
-    pub const TICKETS: Self = Self::new(9);
 }
 
 /// The identity of one attempt at a write, by which the client's node recognizes the write in the log.
@@ -59,7 +53,7 @@ impl Provenance {
     }
 
     /// Adds tickets, each with the index of its command, in the order of the commands. They need
-    /// [`FeatureLevel::TICKETS`].
+    /// [`FeatureLevel::TICKETS`](crate::FeatureLevel::TICKETS).
     #[must_use]
     pub fn with_tickets(self, tickets: Vec<(usize, Ticket)>) -> Self {
         Self { tickets, ..self }

@@ -74,6 +74,8 @@ impl FeatureLevel {
     pub const HANDOVER: Self = Self(9);
     /// An etcd queue holds the name of its lock, and a closure keeps the places that ZooKeeper contenders leave.
     pub const ONE_LOCK_PER_NAME: Self = Self(9);
+    /// A log entry has the tickets of its writes to keys, and the master that sentinels name doesn't follow the leader.
+    pub const TICKETS: Self = Self(9);
 
     /// The lowest level at which a leader serves. It raises a lower one when it takes over, so only the lock table, which replays
     /// stored logs, has rules for the levels below.

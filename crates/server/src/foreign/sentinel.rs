@@ -1,7 +1,7 @@
 //! Tells the Redis protocol who the master and the members are, for its answers as a sentinel.
 
 use crate::routing::KeyRoute;
-use crate::service::Service;
+use crate::service::{NamedMaster, Service};
 use kunci_compat::redis::{RedisMaster, RedisServer, SentinelView};
 use kunci_process::sleep;
 use kunci_replica::{Lead, NoLead};
@@ -35,7 +35,7 @@ async fn show_changes(route: &KeyRoute, service: &Service, redis: &RedisServer) 
     let (mut masters, mut is_cut_off) = (service.redis_masters().offer(), false);
     loop {
         let lead = leads.borrow_and_update().clone();
-        let named = masters.borrow_and_update().map(|named| named.node_id());
+        let named = masters.borrow_and_update().map(NamedMaster::node_id);
         is_cut_off = match lead {
             Lead::Here | Lead::At { .. } => false,
             Lead::Nobody { why: NoLead::Electing | NoLead::HandingOver, .. } => is_cut_off,
@@ -98,7 +98,7 @@ async fn confirm_master(route: &KeyRoute, service: &Service, redis: &RedisServer
                     is_confirmed = route.confirm_master(service, &lead) => is_confirmed,
                 };
             if is_confirmed && *leads.borrow() == lead {
-                redis.update_view(view_of(service, &lead, masters.borrow().map(|named| named.node_id())));
+                redis.update_view(view_of(service, &lead, masters.borrow().map(NamedMaster::node_id)));
                 (tries_left, confirmed) = (0, asked);
                 redis.note_confirmed(confirmed);
             }

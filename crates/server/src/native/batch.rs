@@ -77,7 +77,7 @@ async fn change((service, from): (Service, CallSource), changes: BatchedRequests
         match changed {
             Ok(changed) => progress.add(&service, slot, changed),
             Err(change) => {
-                progress.later.push(Box::pin(change_alone(service.clone(), from.clone(), slot, change)))
+                progress.later.push(Box::pin(change_alone(service.clone(), from.clone(), slot, change)));
             }
         }
     }

@@ -192,6 +192,14 @@ fn denial_of(request: &KeyRequest, intent: KeyIntent, origin: Origin) -> Denied 
     }
 }
 
+fn too_large_transaction() -> String {
+    format!(
+        "the transaction has more than {TRANSACTION_SIZE_MAX} compares and operations, or more than \
+         {TRANSACTION_BYTES_MAX} bytes of values: name fewer keys; from feature level {} it may read and delete more",
+        FeatureLevel::LARGE_RELEASES
+    )
+}
+
 pub(super) fn not_done(service: &Service, refusal: &KeyRefusal) -> Problem {
     let about =
         |resource: &ResourceName, problem| Problem { resource: Some(resource.to_string()), ..problem };
@@ -236,14 +244,7 @@ pub(super) fn not_done(service: &Service, refusal: &KeyRefusal) -> Problem {
             );
             about(resource, Problem::new(Code::Invalid, detail))
         }
-        KeyRefusal::TooLarge => too_large(
-            TRANSACTION_SIZE_MAX,
-            format!(
-                "the transaction has more than {TRANSACTION_SIZE_MAX} compares and operations, or more than \
-                 {TRANSACTION_BYTES_MAX} bytes of values: name fewer keys; from feature level {} it may read and delete more",
-                FeatureLevel::LARGE_RELEASES
-            ),
-        ),
+        KeyRefusal::TooLarge => too_large(TRANSACTION_SIZE_MAX, too_large_transaction()),
         KeyRefusal::RangeTooLarge => too_large(
             RANGE_NAMES_MAX,
             format!(

@@ -4,6 +4,7 @@ use kunci_core::command::Entry;
 use kunci_core::reply::AppliedEntry;
 use std::fmt;
 
+#[expect(clippy::large_enum_variant, reason = "nearly every step is an entry")]
 pub(super) enum LoggedStep {
     /// The name of a cluster, its entry, and what came of that unless it panicked.
     Entry(String, Entry, Option<AppliedEntry>),

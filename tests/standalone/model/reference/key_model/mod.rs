@@ -125,7 +125,7 @@ impl KeyModel {
                 }
                 match command {
                     Command::Keys(asked) => {
-                        drop(replies.insert(at, (self.ask_beside_queue(asked), self.revision)))
+                        replies.insert(at, (self.ask_beside_queue(asked), self.revision));
                     }
                     Command::TakeOver => self.take_over(before),
                     other => self.carry_out(other),
