@@ -3,6 +3,7 @@
 //! They use the same routes as this node's own clients, and end with their link. A forwarded call is never forwarded again. It is
 //! recognized by the link that it came on, not by anything that a client could send.
 
+use super::keys::ASK_MASTER_PATH;
 use super::link::{
     ALIVE_WITHIN, ASK_AFTER, CLIENT, DRAWN_REQUEST_ID, REFUSAL, REQUEST_WINDOW_BYTES, WINDOW_BYTES_MAX, clock,
 };
@@ -109,8 +110,11 @@ pub(super) async fn serve(calls: CallsFrom, routing: Routing, routes: Router) {
     let CallsFrom { node_id, stream } = calls;
     let ended = CancellationToken::new();
     let _guard = ended.clone().drop_guard();
-    let service = service_fn(|request| {
-        if let Some((service, node_id)) = routing.service.get().zip(node_id) {
+    let service = service_fn(|request: Request<Incoming>| {
+        // Redisson makes each sentinel ask every second, which must not make idle followers hear of every commit at once.
+        if let Some((service, node_id)) = routing.service.get().zip(node_id)
+            && request.uri().path() != ASK_MASTER_PATH
+        {
             service.note_call_from(node_id);
         }
         answer(request, node_id, routing.clone(), routes.clone())

@@ -15,6 +15,8 @@ mod subscribers;
 pub(super) use batch::KeyBatches;
 pub(super) use clocks::MemberClocks;
 
+pub(super) use master::ASK_PATH as ASK_MASTER_PATH;
+
 use super::tries::{ForwardOutcome, LeaderCall, deposed, replaced, unreached, until_answered};
 use crate::credentials::ProofSettings;
 use crate::routing::{Routing, forwarder_term, late};

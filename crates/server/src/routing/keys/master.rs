@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A sentinel asks the leader. The response is an optional [`NamedMaster`], as JSON.
-pub(super) const ASK_PATH: &str = "/link/redis-master";
+pub(in crate::routing) const ASK_PATH: &str = "/link/redis-master";
 const ASK_URI: &str = "http://leader/link/redis-master";
 /// The leader tells a member an optional [`NamedMaster`], and gets a [`MemberAnswer`].
 pub(super) const TELL_PATH: &str = "/link/known-redis-master";
