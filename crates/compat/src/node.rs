@@ -70,6 +70,11 @@ pub trait Keys: Send + Sync {
         None
     }
 
+    /// Whether a closure covers a name, according to this node's state.
+    fn is_closed(&self, _name: &ResourceName) -> bool {
+        false
+    }
+
     /// What this node knows of a name that the client may lock, without asking the leader. It may be stale, so it is only
     /// good as a guess for the compares of a transaction.
     fn guess(&self, name: &ResourceName) -> Option<KeyView>;

@@ -168,6 +168,10 @@ impl Keys for ClientKeys {
         is_usual.then(|| WriterFacts { credentials: &self.source.credentials, delay: delay.so_far() })
     }
 
+    fn is_closed(&self, name: &ResourceName) -> bool {
+        self.node.route.service().is_ok_and(|service| service.is_closed_here(name))
+    }
+
     fn guess(&self, name: &ResourceName) -> Option<KeyView> {
         let service = self.node.route.service().ok()?;
         service.guess_key(name).filter(|_| service.may_read_key(&self.source, name))

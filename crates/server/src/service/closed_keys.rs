@@ -23,6 +23,13 @@ use kunci_replica::LogAnswer;
 use kunci_types::{KeyValue, Origin, ResourceName, ValueForm};
 
 impl Service {
+    /// Whether a closure covers a name in this node's state, which may be behind the leader's.
+    pub(crate) fn is_closed_here(&self, name: &ResourceName) -> bool {
+        let is_closed =
+            |view: View<'_>| !view.closures().is_empty() && closed(&view, name.as_str()).is_some();
+        self.replica.local_view(|table| is_closed(table.view())).value
+    }
+
     /// Has the replica decide a request, unless a closure forbids it.
     pub(super) async fn ask_unless_closed(
         &self,

@@ -47,7 +47,8 @@ impl SharedTurn {
     ///
     /// Between two runs it usually takes no further ones, because each may need names that haven't been read.
     pub(super) fn take_waiters(&mut self, user: &KeyUser) -> bool {
-        let writer_facts = user.keys.writer_facts();
+        // A closure must see each change by itself: in one commit, a returned permit would hide a taken one.
+        let writer_facts = user.keys.writer_facts().filter(|_| !user.keys.is_closed(self.name()));
         let is_alike = |waiting: &WaitingJobs| {
             writer_facts.is_some()
                 && !waiting.jobs.is_empty()
