@@ -48,7 +48,7 @@ def main() -> int:
     if not arguments.originals:
         families["redis"] += load("redis", "own_suites")
         families["zookeeper"] += load("zookeeper", "own_suites")
-        families["moving"] += load("cutover") + load("cells") + load("silent") + load("proxy")
+        families["moving"] += load("cutover") + load("cells") + load("silent") + load("once") + load("proxy")
     chosen = choose([suite for suites in families.values() for suite in suites], arguments.suites)
     if arguments.part:
         index, count = arguments.part
