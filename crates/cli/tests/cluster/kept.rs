@@ -4,18 +4,31 @@ use kunci_harness::cluster::{acquire, done, holder, refused, until};
 use kunci_harness::node::{Node, free_port};
 use kunci_harness::releases;
 use serde_json::{Value, json};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
 const REPLICATION_MODES: [&str; 2] = ["quorum", "priority"];
+/// As an expression of Lua.
+const LONGEST_KEY: &str = r"string.rep('\255', 1024)";
 const SECRET: &str = "mC1uJ0x9Rk2fVq7sYp3LeA";
 
 /// Starts a node that is the only running one of its cluster.
 pub(super) fn start(data: &Path, replication: &str) -> Node {
     let peer = format!("127.0.0.1:{}", free_port());
     let peers = format!("{peer},127.0.0.1:1");
-    let flags = ["--peer", &peer, "--replication", replication, "--peers", &peers];
-    let mut node = Node::spawn(data, free_port(), &flags[..if replication == "priority" { 6 } else { 4 }]);
+    let flags = [
+        "--protocols=http,native,redis",
+        "--wait-for-cluster",
+        "--peer",
+        &peer,
+        "--replication",
+        replication,
+        "--peers",
+        &peers,
+    ];
+    let mut node = Node::spawn(data, free_port(), &flags[..if replication == "priority" { 8 } else { 6 }]);
     node.until_ready();
     node
 }
@@ -47,6 +60,25 @@ fn hold_in_session(node: &Node) -> Value {
     id
 }
 
+/// Runs a script through the Redis protocol, and returns the first line of its reply.
+fn eval(node: &Node, script: &str) -> String {
+    let (mut stream, mut reply) = (TcpStream::connect(node.http()).unwrap(), String::new());
+    write!(stream, "*3\r\n$4\r\nEVAL\r\n${}\r\n{script}\r\n$1\r\n0\r\n", script.len()).unwrap();
+    BufReader::new(stream).read_line(&mut reply).unwrap();
+    reply.trim_end().to_owned()
+}
+
+/// Leaves the longest binary key without a TTL, and a log with tickets and with a transaction that only level 9 takes.
+fn write_keys(node: &Node) {
+    for script in [
+        format!("return redis.call('setnx', {LONGEST_KEY}, 'r')"),
+        "for n = 1, 550 do redis.call('psetex', 'k' .. n, 600000, '') end return 1".to_owned(),
+        "for n = 1, 1600 do redis.call('del', 'k' .. n) end return 1".to_owned(),
+    ] {
+        assert_eq!(eval(node, &script), ":1");
+    }
+}
+
 /// Writes a backup, and for each replication mode the directory of a killed node: a snapshot from that backup, and a log after
 /// it.
 fn keep(release: &Path) {
@@ -73,6 +105,8 @@ fn keep(release: &Path) {
         let node = start(&data, replication);
         let mut grant = acquire(node.http(), "in-log", "b");
         grant["otherSession"] = hold_in_session(&node);
+        write_keys(&node);
+        grant["hasKeys"] = true.into();
         // A node of a priority cluster writes to disk after it has answered, so it needs a moment before it is killed.
         std::thread::sleep(std::time::Duration::from_secs(1));
         node.kill();
@@ -127,6 +161,10 @@ fn expect_goes_on(kept: &Path, replication: &str) {
         post(&node, &format!("/sessions/{id}/keep"), &json!({"secret": SECRET}));
         post(&node, &format!("/sessions/{id}/end"), &json!({"secret": SECRET}));
         assert_eq!(holder(node.http(), "in-session"), None);
+    }
+    if grant["hasKeys"] == true {
+        assert_eq!(eval(&node, &format!("return redis.call('ttl', {LONGEST_KEY})")), ":-1");
+        assert_eq!(eval(&node, "return redis.call('exists', 'k1')"), ":0");
     }
     // The oldest directories have feature level 1, which has no sessions.
     assert!(node.call("GET", "/cluster", None).unwrap().1["featureLevel"].as_u64() >= Some(8));
