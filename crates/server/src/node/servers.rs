@@ -13,6 +13,7 @@ use crate::signals;
 use kunci_process::Listener;
 use kunci_process::{sleep, timeout};
 use kunci_replica::{Lead, Replica, ReplicaConfig};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -28,6 +29,10 @@ const AUDITED_WITHIN: Duration = Duration::from_secs(2);
 /// heartbeats, and until then they forward calls to this node, which sends them back.
 const HEARD_WITHIN: Duration = Duration::from_millis(250);
 
+/// How long the master of Redis sentinels stays away after its stop. Redisson asks for the master once a second. If the old one were
+/// back before that, Redisson would return to it, and then repeat the commands that its move to the new one interrupts.
+const MASTER_AWAY_FOR: Duration = Duration::from_secs(3);
+
 /// The servers for HTTP and the native protocol. Clones share their state.
 #[derive(Clone)]
 pub(super) struct Servers {
@@ -35,6 +40,7 @@ pub(super) struct Servers {
     pub(super) native: NativeServer,
     /// The audit log, if one is kept.
     pub(super) audit: Option<Audit>,
+    service: Arc<OnceLock<Service>>,
 }
 
 impl Servers {
@@ -42,7 +48,8 @@ impl Servers {
     pub(super) fn enter(&self, replica: &Replica) {
         let service = Service::audited(replica.clone(), self.audit.clone());
         self.http.enter(service.clone());
-        self.native.enter(service);
+        self.native.enter(service.clone());
+        self.service.get_or_init(|| service);
     }
 }
 
@@ -66,6 +73,7 @@ impl RunningServers {
             http: HttpServer::new(http_limits, me.clone(), replication),
             native: NativeServer::new(native_limits, me.clone(), replication),
             audit,
+            service: Arc::default(),
         };
         servers.http.shows(&servers.native, certificates.clone());
         Self { servers, stop: CancellationToken::new(), served: JoinSet::new() }
@@ -105,6 +113,8 @@ impl RunningServers {
     /// then the replica ends. Each step is bounded.
     async fn leave(&mut self, replica: Option<&Replica>) {
         self.servers.http.drain();
+        let is_left_by_clients = self.servers.service.get().is_some_and(Service::is_redis_master_in_use)
+            && replica.is_some_and(|replica| replica.status().members.len() > 1);
         if let Some(replica) = replica {
             let is_asked_by_others = replica.lead() == Lead::Here && replica.status().members.len() > 1;
             replica.hand_over().await;
@@ -122,6 +132,9 @@ impl RunningServers {
         if !is_stopped {
             warn!("the replica didn't stop within {} s: left as it is", STOP_WITHIN.as_secs());
             return;
+        }
+        if is_left_by_clients {
+            sleep(MASTER_AWAY_FOR).await;
         }
         info!("stopped");
     }

@@ -5,8 +5,12 @@ use kunci_core::{FeatureLevel, LockTable};
 use kunci_types::NodeId;
 use serde::{Deserialize, Serialize};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
+
+/// Sentinels with clients have the leader check the master more often than this.
+const IN_USE_FOR: Duration = Duration::from_secs(2);
 
 /// One choice of a leader. A later choice is greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
@@ -21,6 +25,8 @@ pub(crate) struct NamedMaster {
 pub(crate) struct RedisMasters {
     known: watch::Sender<Option<NamedMaster>>,
     is_offered: AtomicBool,
+    /// When a leader last checked this node.
+    checked_here: watch::Sender<Option<Instant>>,
     /// When this node, as the leader, began its last successful check of the master. It is locked during a check.
     pub(crate) checked: Mutex<Option<Instant>>,
 }
@@ -48,8 +54,9 @@ impl RedisMasters {
         self.known.subscribe()
     }
 
-    /// Whether this node serves Redis clients.
-    pub(crate) fn is_offered(&self) -> bool {
+    /// Tells a leader whether this node serves Redis clients.
+    pub(crate) fn answer_check(&self) -> bool {
+        self.checked_here.send_replace(Some(kunci_process::now()));
         self.is_offered.load(Ordering::Relaxed)
     }
 }
@@ -57,6 +64,13 @@ impl RedisMasters {
 impl Service {
     pub(crate) fn redis_masters(&self) -> &RedisMasters {
         &self.redis_masters
+    }
+
+    /// Whether sentinels are sending clients to this node.
+    pub(crate) fn is_redis_master_in_use(&self) -> bool {
+        let masters = &self.redis_masters;
+        masters.known().is_some_and(|master| master.node_id() == self.replica.node_id())
+            && masters.checked_here.borrow().is_some_and(|at| kunci_process::since(at) < IN_USE_FOR)
     }
 
     /// Whether the master stays when the leader changes. At a lower level some sentinels may be of a release that names the leader.

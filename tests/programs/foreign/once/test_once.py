@@ -23,8 +23,6 @@ from servers import ENDS_WITH_US, HANG_SECONDS, HOST, SILENCE, Ensemble, Redis, 
 LOGS = Path(os.environ["FOREIGN_RESULTS"]).parent
 REPEATS = int(os.environ.get("ONCE_REPEATS", "12"))
 MASTER = "kunci"
-# If the old master returns before Redisson has moved to the new one, Redisson uses it again, and then drops those commands.
-AWAY_SECONDS = 6
 Fault = Callable[[Cluster, Node], None]
 
 
@@ -96,7 +94,6 @@ def restart_all(cluster: Cluster, _home: Node) -> None:
     """One step of a rolling restart, which also reaches the client's node."""
     node = min(cluster.nodes, key=lambda node: node.running().pid)
     assert node.stop() == 0
-    time.sleep(AWAY_SECONDS)
     restart(node)
 
 

@@ -98,7 +98,7 @@ impl KeyRoute {
     async fn tell(&self, service: &Service, id: NodeId) -> Option<bool> {
         let masters = service.redis_masters();
         if id == service.cluster_ids().node_id {
-            return Some(masters.is_offered());
+            return Some(masters.answer_check());
         }
         let link = LeaderLink::new(&self.0.limits);
         let answer: MemberAnswer = call(&link, service, (id, TELL_URI), masters.known(), TOLD_WITHIN).await?;
@@ -142,6 +142,6 @@ pub(super) async fn answer_leader(
     masters.learn(serde_json::from_slice(&told).unwrap_or_default());
     // A stopping node takes no new clients, but its old ones still wait for answers.
     let status = if context.stop.is_cancelled() { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK };
-    let answer = MemberAnswer { known: masters.known(), serves_redis: masters.is_offered() };
+    let answer = MemberAnswer { known: masters.known(), serves_redis: masters.answer_check() };
     Ok((status, serde_json::to_vec(&answer).unwrap_or_default()))
 }
