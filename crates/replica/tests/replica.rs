@@ -306,7 +306,8 @@ async fn append_of_a_later_release(data: &Path) {
     let directory = DataDirectory::open(data, Expected::default()).await.unwrap();
     let mut log = directory.open_stores(&LogOptions::default()).await.unwrap().log;
     let last = log.last().unwrap().unwrap();
-    let mut bytes = vec![kunci_core::ENTRY_FORMAT];
+    // The format of an entry that has only a time and commands.
+    let mut bytes = vec![7];
     bytes.extend(0_u64.to_be_bytes());
     bytes.extend(1_u32.to_be_bytes());
     bytes.push(200);

@@ -157,7 +157,9 @@ async fn a_link_that_is_silent_for_a_second_ends_its_calls_at_both_ends() {
 /// Clients that don't read their answers hold up nobody: each call has a window of its own.
 #[tokio::test(start_paused = true)]
 async fn answers_that_nobody_reads_hold_up_no_other() {
-    let leader = Leader::new(&HttpLimits { connections_max: 200, ..HttpLimits::default() });
+    // The leader has memory for all unread answers.
+    let leader =
+        Leader::new(&HttpLimits { connections_max: 200, client_bytes_max: 2 << 30, ..HttpLimits::default() });
     let unread = join_all((0..199).map(|_| leader.call("/large"))).await;
     assert!(unread.iter().all(Result::is_ok));
     sleep(Duration::from_secs(1)).await;
