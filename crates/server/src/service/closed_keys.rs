@@ -14,8 +14,8 @@ use kunci_compat::etcd::awaited_queue;
 use kunci_compat::redis::{adds_member, has_members};
 use kunci_core::key::tree::{ZnodeMode, ZnodeWrite, parent_of};
 use kunci_core::key::{
-    KeyLife, KeyOperation, KeyRefusal, KeyReply, KeyRequest, KeySelection, Put, Transaction, ValueTag,
-    queue_of_key,
+    CHANNEL_SUFFIX, KeyLife, KeyOperation, KeyRefusal, KeyReply, KeyRequest, KeySelection, Put, Transaction,
+    ValueTag, queue_of_key,
 };
 use kunci_core::reply::Obstacle;
 use kunci_core::view::View;
@@ -87,12 +87,10 @@ fn refused_write(view: &View<'_>, request: &KeyRequest, origin: &Origin) -> Opti
     granted.or_else(|| closed_permits(view, branch.iter()).filter(|_| !is_release))
 }
 
-/// Whether an operation wakes waiters, or deletes a lock. Such a script may also return a permit, or tidy up a queue.
+/// Whether an operation publishes a message, or deletes a lock. Such a script may also return a permit, or tidy up a queue.
 fn is_part_of_release(view: &View<'_>, operation: &KeyOperation) -> bool {
     match operation {
-        KeyOperation::Put(put) => {
-            put.value.form().is_signal() && ValueTag::of(&put.value).has(ValueTag::EXEMPT)
-        }
+        KeyOperation::Put(put) => put.name.as_str().ends_with(CHANNEL_SUFFIX),
         KeyOperation::Delete(KeySelection::One(name)) => {
             view.key(name).is_some_and(|key| !is_list(&key.value))
         }
@@ -100,9 +98,9 @@ fn is_part_of_release(view: &View<'_>, operation: &KeyOperation) -> bool {
     }
 }
 
-/// The closure of a list that these operations shorten, or of a number that they count and that isn't only ever increased.
+/// The closure of a list that these operations shorten, or of a number that they count up or down.
 ///
-/// Some semaphores count their free permits and others the taken ones, so such a number changes in neither direction.
+/// Some semaphores count their free permits and others the taken ones, so either direction may be a grant.
 fn closed_permits<'a>(
     view: &View<'_>,
     mut operations: impl Iterator<Item = &'a KeyOperation>,
@@ -119,9 +117,8 @@ fn closed_permits<'a>(
                 ValueTag::of(&before.value).has(ValueTag::EXEMPT) && before.remaining_ms.is_some();
             !wakes_waiters && after.is_none_or(|after| after.as_bytes().len() < before.value.as_bytes().len())
         } else {
-            let counted = ValueTag::COUNTER.with(ValueTag::DECREASED);
             after.is_some_and(|after| {
-                ValueTag::of(after).only(counted) == counted && after.as_bytes() != before.value.as_bytes()
+                ValueTag::of(after).has(ValueTag::COUNTER) && after.as_bytes() != before.value.as_bytes()
             })
         };
         closed(view, name.as_str()).filter(|_| takes)

@@ -97,13 +97,16 @@ fn a_closed_list_or_number_gives_no_permit_and_takes_one_back() {
         "BLPOP list 1",
         "LREM list 0 a",
         "LTRIM list 1 1",
+        "RPOPLPUSH list busy",
+        "INCR invoice",
         "DECR free",
         "INCR taken",
     ] {
         let refused = client.ask(take);
         assert!(refused.starts_with("-ERR") && refused.contains("closed"), "{take}: {refused}");
     }
-    assert_eq!(client.ask("INCR invoice"), ":2");
+    assert_eq!(client.ask("RPUSH all-taken a"), ":1");
+    assert!(client.ask("LPOP all-taken").starts_with("-ERR"));
     // The releases of Redisson's semaphore and of its fair lock.
     assert_eq!(client.ask("EVAL redis.call('publish','woken',1);return(redis.call('incr','taken')) 0"), ":2");
     assert_eq!(client.ask("EVAL redis.call('lpop','list');return(redis.call('del','lock')) 0"), ":1");

@@ -8,7 +8,7 @@ use crate::redis::job::{KeyJob, Run};
 use crate::redis::knowledge::NameKnowledge;
 use crate::redis::limits::{FULL_BUDGET, HOT_GROUP_TIME_MAX, QUICK_BUDGET, ScriptBudget};
 use crate::redis::redlock::RedlockServer;
-use crate::redis::release::{check_holders, tag_extension, tag_wake_ups};
+use crate::redis::release::{check_holders, tag_extension, tag_returned_permits, tag_wake_ups};
 use kunci_process::{fair, now, since};
 use kunci_types::ResourceName;
 use std::time::Duration;
@@ -122,6 +122,7 @@ impl KeyUser {
             return (fault.into(), footprint.without_writes());
         }
         tag_wake_ups(&mut footprint);
+        tag_returned_permits(&mut footprint, |name| keys.is_closed(name));
         tag_extension(&mut footprint);
         (answer, footprint)
     }
