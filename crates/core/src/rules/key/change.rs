@@ -185,9 +185,14 @@ impl LockTable {
         }
     }
 
-    /// Ends the key with this name or its session, and the sessions of its oldest ephemeral children, if the time is over.
+    /// Ends the key with this name or its session, and the sessions of the oldest keys that queue for it, if the time is over.
     pub(crate) fn catch_up_key(&mut self, effects: &mut Effects, name: &ResourceName) {
         while let Some(id) = self.store.oldest_ephemeral_child(name).and_then(|key| key.session())
+            && self.store.session(id).is_some_and(|session| session.countdown.until <= self.now())
+        {
+            self.session_is_due(effects, id);
+        }
+        while let Some(id) = self.etcd_holder(name).and_then(|oldest| oldest.key()?.session())
             && self.store.session(id).is_some_and(|session| session.countdown.until <= self.now())
         {
             self.session_is_due(effects, id);
@@ -224,5 +229,6 @@ impl LockTable {
         let candidates = selections.iter().flat_map(|keys| view.candidates(keys));
         let names: Vec<_> = candidates.take(2 * RANGE_NAMES_MAX).map(|(name, _)| name.clone()).collect();
         names.iter().for_each(|name| self.catch_up_resource(effects, name));
+        self.catch_up_etcd_locks(effects, request);
     }
 }

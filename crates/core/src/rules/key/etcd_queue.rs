@@ -6,7 +6,7 @@
 use super::decide::Branch;
 use crate::records::feature_level::FeatureLevel;
 use crate::records::key::record::{KeyEnd, KeyRecord};
-use crate::records::key::{KeyOperation, KeyRefusal, Put, queue_of_key};
+use crate::records::key::{KeyLife, KeyOperation, KeyRefusal, KeyRequest, Put, queue_of_key};
 use crate::records::occupants::Occupants;
 use crate::rules::effects::Effects;
 use crate::state::table::LockTable;
@@ -23,6 +23,20 @@ impl LockTable {
         }
         let (_, oldest) = self.store.index().keys.etcd_queues.get(name)?.first()?;
         self.store.occupants(oldest).filter(|_| self.feature_level() >= FeatureLevel::ONE_LOCK_PER_NAME)
+    }
+
+    /// Ends the overdue holders of the locks for which a request would queue.
+    pub(super) fn catch_up_etcd_locks(&mut self, effects: &mut Effects, request: &KeyRequest) {
+        if self.feature_level() < FeatureLevel::ONE_LOCK_PER_NAME {
+            return;
+        }
+        for put in request.puts() {
+            if let KeyLife::Session(session) = put.life
+                && let Some(lock) = queue_of_key(&put.name, session)
+            {
+                self.catch_up_resource(effects, &ResourceName::from_log(lock));
+            }
+        }
     }
 
     /// Serves those who wait for the locks for which these keys, which have ended or changed, may have queued.
