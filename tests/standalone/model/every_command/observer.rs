@@ -35,6 +35,8 @@ struct ShownName {
     /// For each holder, when it ends on the history's clock, and how long it has held.
     times_ms: Vec<(u64, u64)>,
     closed_until_ms: u64,
+    /// Whether it is closed because a forced holder may still work.
+    awaits_holder: bool,
 }
 
 #[derive(Debug, PartialEq)]
@@ -98,6 +100,13 @@ impl NameObserver {
             self.shown
                 .values_mut()
                 .filter(|shown| shown.by == cluster.id)
+                .for_each(|shown| shown.closed_until_ms = 0);
+        }
+        // The release of a forced holder ends the wait for it, and has no event while its lock-delay is left.
+        if has(|one| matches!(one, Command::Release(_))) {
+            self.shown
+                .values_mut()
+                .filter(|shown| shown.awaits_holder)
                 .for_each(|shown| shown.closed_until_ms = 0);
         }
         for event in events {
@@ -175,7 +184,7 @@ impl NameObserver {
 impl ShownName {
     fn of(cluster: &ModelCluster, name: &ResourceName, now_ms: u64) -> Self {
         let view = cluster.table.view();
-        let holders = view.holders(name, usize::MAX);
+        let (holders, status) = (view.holders(name, usize::MAX), view.status(name));
         let contents = NameContents {
             holders: holders.iter().map(|holder| holder.token).collect(),
             waiter_count: view.queue(name).len(),
@@ -187,7 +196,8 @@ impl ShownName {
             by: cluster.id,
             contents,
             times_ms,
-            closed_until_ms: now_ms + view.status(name).lock_delay_ms.unwrap_or(0),
+            closed_until_ms: now_ms + status.lock_delay_ms.unwrap_or(0),
+            awaits_holder: !status.forced.is_empty(),
         }
     }
 
