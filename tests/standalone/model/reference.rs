@@ -389,9 +389,9 @@ fn what_another_release_wrote_is_refused_in_plain_words() {
     entry[last] = 200;
     let refusal = Entry::decode(&entry).unwrap_err().to_string();
     assert!(refusal.contains("command 200") && refusal.contains("run the release"), "{refusal}");
-    entry[0] = 9;
+    entry[0] = 10;
     let refusal = Entry::decode(&entry).unwrap_err().to_string();
-    assert!(refusal.contains("format 9") && refusal.contains("run the release"), "{refusal}");
+    assert!(refusal.contains("format 10") && refusal.contains("run the release"), "{refusal}");
     let mut head = LockTable::new().snapshot().chunks().next().unwrap();
     head[1] = 200;
     let refusal = Restore::default().chunk(&head).unwrap_err().to_string();

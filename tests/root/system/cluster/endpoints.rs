@@ -179,7 +179,10 @@ fn a_member_that_lost_its_data_forms_no_cluster_of_its_own() {
     nodes.node_mut(2).until_listening();
 
     has(&ask(&nodes, &[2, 0, 1], "exec early --try -- true").stderr, "early: held by");
-    has(&nodes.refused_at(2, 1, "cluster init --open"), "a second cluster would grant the same locks");
+    has(
+        &nodes.refused_at(2, 69, "cluster init --open --retry-timeout 0s"),
+        "a second cluster would grant the same locks",
+    );
 
     let repair = "cluster repair --after 0s";
     until_seen(repair, || ask(&nodes, &[2, 0, 1], repair), |ran| ran.code == Some(0));
