@@ -18,17 +18,9 @@ const SECRET: &str = "mC1uJ0x9Rk2fVq7sYp3LeA";
 pub(super) fn start(data: &Path, replication: &str) -> Node {
     let peer = format!("127.0.0.1:{}", free_port());
     let peers = format!("{peer},127.0.0.1:1");
-    let flags = [
-        "--protocols=http,native,redis",
-        "--wait-for-cluster",
-        "--peer",
-        &peer,
-        "--replication",
-        replication,
-        "--peers",
-        &peers,
-    ];
-    let mut node = Node::spawn(data, free_port(), &flags[..if replication == "priority" { 8 } else { 6 }]);
+    let flags =
+        ["--protocols=http,native,redis", "--peer", &peer, "--replication", replication, "--peers", &peers];
+    let mut node = Node::spawn(data, free_port(), &flags[..if replication == "priority" { 7 } else { 5 }]);
     node.until_ready();
     node
 }
