@@ -220,8 +220,11 @@ pub(crate) fn check_all(sim: &Simulation, gathered: &LoadRecord) {
         sim.counts().add_path(RarePath::WindowOver, retry_window::new_beginnings(&committed).len() as u64);
     }
     let watched = sim.watched();
-    let keys =
-        if sim.plan().has_keys && is_quorum { KeyStates::of(&committed) } else { KeyStates::default() };
+    let keys = if (sim.plan().has_keys || sim.plan().has_znodes) && is_quorum {
+        KeyStates::of(&committed)
+    } else {
+        KeyStates::default()
+    };
     let case = Evidence {
         gathered,
         breaches: &breaches,
