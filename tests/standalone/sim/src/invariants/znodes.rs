@@ -76,12 +76,10 @@ pub(super) fn order(case: &Evidence<'_>) -> Vec<Violation> {
     backwards.map(|text| Violation::new(text, &[])).collect()
 }
 
-/// A lock that is held when it is closed passes to nobody until it is open. `closures` checks the native rival, which also takes
-/// a name that isn't closed.
+/// A lock that is held when it is closed passes to nobody until it is open.
 pub(super) fn closures(case: &Evidence<'_>) -> Vec<Violation> {
     let znodes = &case.gathered.keys.znodes;
-    let holds =
-        || znodes.holds.iter().filter(|hold| !hold.sure_us.is_empty() && !hold.by.starts_with("rival"));
+    let holds = || znodes.holds.iter().filter(|hold| !hold.sure_us.is_empty());
     let while_held =
         znodes.closed_us.iter().filter(|closed| holds().any(|hold| hold.sure_us.contains(&closed.start)));
     let wrong = while_held.filter_map(|closed| {

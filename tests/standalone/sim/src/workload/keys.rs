@@ -68,9 +68,7 @@ pub(super) fn begin(shared: &HolderContext, clients: &mut JoinSet<()>) {
             clients.spawn(live(shared.clone(), format!("z{number}"), zookeeper::work));
         }
         clients.spawn(live(shared.clone(), "rival".to_owned(), zookeeper::rival));
-        let plan = shared.sim.plan();
-        // These need feature level 9 from the start, and one cluster.
-        if !plan.upgrades && !plan.has_old_data && plan.cells.is_none() {
+        if rivals::take_part(shared.sim.plan()) {
             clients.spawn(live(shared.clone(), "queuer".to_owned(), rivals::queue_through_etcd));
             clients.spawn(live(shared.clone(), "closer".to_owned(), rivals::close_now_and_then));
         }

@@ -5,10 +5,17 @@ use super::etcd::{EtcdCalls, OwnSession};
 use super::znode_record::ZnodeHold;
 use super::zookeeper::LOCK;
 use super::{NameSet, RangePick};
+use crate::plan::Plan;
 use crate::workload::sessions::Operator;
 use std::time::Duration;
 
 const SESSION_MS: u64 = 3_000;
+
+/// Whether a run has these two. They need feature level 9 from the start, and one cluster. Half of such runs are without them, so
+/// that the native rival can take the semaphore's name, which the etcd client doesn't hold.
+pub(super) fn take_part(plan: &Plan) -> bool {
+    !plan.upgrades && !plan.has_old_data && plan.cells.is_none() && plan.seed.count_ones() % 2 == 1
+}
 
 /// Takes the lock through etcd's lock service, with a new session each time, until the load finishes.
 pub(super) async fn queue_through_etcd(mut client: KeyClient) {

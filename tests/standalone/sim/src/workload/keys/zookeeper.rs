@@ -193,7 +193,8 @@ pub(super) async fn rival(mut client: KeyClient) {
         link.sim().rest().await;
         client.pause(500, 4_000).await;
         // The two names may lie in different cells, whose tokens can't be compared.
-        let path = if client.percent(50) || link.has_cells() { LOCK } else { SEMAPHORE };
+        let is_one_name = link.has_cells() || super::rivals::take_part(link.sim().plan());
+        let path = if client.percent(50) || is_one_name { LOCK } else { SEMAPHORE };
         let asked = native.lock(&path[1..]).ttl(time);
         let Some(Ok(lock)) = holders::acquire(asked, time, &mut client.random).await else { continue };
         link.count(KeyUse::LeaseBesideZnodes);
