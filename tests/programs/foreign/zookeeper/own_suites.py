@@ -27,5 +27,5 @@ SUITES = [
     own("faults", "Curator on nodes that are cut off or killed", 4),
     own("security", "kazoo and Curator with TLS and access tokens", 8),
     own("features", "native locks, listing, audit, backups, and what is refused", 12),
-    own("recipes", "recipes beside native locks, closures and limits, and with ACLs", 13, ("java", "mvn", "go")),
+    own("recipes", "recipes beside native locks, closures and limits, and with ACLs", 20, ("java", "mvn", "go")),
 ]

@@ -196,7 +196,8 @@ fn a_member_that_formed_a_cluster_while_the_others_were_down_ends_when_they_retu
     nodes.kill(1);
     start_plainly_without_data(&mut nodes, 2).until_ready();
 
-    nodes.start_all();
+    nodes.start_node(0);
+    nodes.start_node(1);
 
     assert_eq!(nodes.node_mut(2).wait().code(), Some(70));
     has(&nodes.log(2), "two clusters would grant the same lock");

@@ -1,5 +1,4 @@
-import static java.util.concurrent.TimeUnit.SECONDS;
-
+import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.redisson.Redisson;
 import org.redisson.api.RLock;
@@ -56,7 +55,7 @@ final class RedissonWorkers {
     AtomicInteger inside = new AtomicInteger();
     for (int thread = 0; thread < 2; thread++) {
       Workers.repeat(semaphore.getName(), () -> {
-        if (!semaphore.tryAcquire(1, SECONDS)) {
+        if (!semaphore.tryAcquire(Duration.ofSeconds(1))) {
           return;
         }
         boolean isAlone = inside.incrementAndGet() == 1;
