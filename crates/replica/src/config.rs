@@ -23,6 +23,8 @@ pub struct ReplicaConfig {
     pub replication: ReplicationSettings,
     /// Whether a new cluster's tokens begin at the wall clock, and a lone voter continues there at each start.
     pub tokens_follow_clock: bool,
+    /// Whether the node would form a new cluster after the loss of its data. A cluster of only this node takes in no other.
+    pub forms_by_itself: bool,
     /// The interval of a leader's heartbeats.
     pub heartbeat: Duration,
     /// The least time without a leader before a node stands for election; at most twice that.
@@ -61,6 +63,7 @@ impl ReplicaConfig {
             member,
             replication: ReplicationSettings::Quorum,
             tokens_follow_clock: false,
+            forms_by_itself: false,
             heartbeat: Duration::from_millis(50),
             election: Duration::from_millis(200),
             snapshot_every_bytes: 64 << 20,

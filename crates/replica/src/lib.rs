@@ -43,8 +43,8 @@ mod token_clock;
 
 pub use config::{BatchLimits, OpenError, PrioritySettings, ReplicaConfig, ReplicationSettings};
 pub use kunci_transport::{
-    CallsFrom, Claim, Claims, ClusterId, InvalidPeers, Invited, Member, NodeVersion, PEERS_MAX, PeerEndpoint,
-    PeerSecurity, PeerTls, Peers, TlsError, random_cluster_id,
+    CallsFrom, ClusterId, InvalidPeers, Invited, Member, NodeVersion, PEERS_MAX, PeerEndpoint, PeerSecurity,
+    PeerTls, Peers, StrayCall, StrayCalls, TlsError, random_cluster_id,
 };
 pub use kunci_types::NodeRole;
 pub use lead::{Lead, LeadInTerm, NoLead};

@@ -46,6 +46,16 @@ pub enum ChangeRefused {
          node with an empty data directory joins by itself"
     )]
     BySettings,
+    /// The only member would form a second cluster after the loss of its data.
+    #[error(
+        "the node at {address} forms a cluster by itself when its data directory is empty, so after a loss of its data it \
+         would grant locks beside the other members: restart it with --wait-for-cluster, which keeps its data and its locks, \
+         and repeat this command"
+    )]
+    FormsByItself {
+        /// The member's address for clients.
+        address: String,
+    },
     /// Another change isn't finished.
     #[error("{0}; there is one change of the members at a time: wait for it, or remove that node")]
     InProgress(String),

@@ -34,6 +34,7 @@ pub(crate) struct ReplicaParts {
     pub(crate) snapshots: SnapshotStore,
     pub(crate) log_length: LogLength,
     pub(crate) tokens_follow_clock: bool,
+    pub(crate) forms_by_itself: bool,
     pub(crate) large_request_names: usize,
     pub(crate) slow_requests: SlowRequests,
 }

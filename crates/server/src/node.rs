@@ -2,11 +2,11 @@
 
 mod beginning;
 mod check;
-mod claimed;
 mod inputs;
 mod leader_notice;
 mod listening;
 mod log;
+mod missed;
 mod reload;
 mod secrets;
 mod servers;
@@ -167,7 +167,7 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
     // Certificates may be replaced during the wait for a cluster, too.
     kunci_process::spawn(certificates.clone().keep_up());
     let servers = running.servers.clone();
-    let claims = peers.claims();
+    let stray_calls = peers.stray_calls();
     let mut beginning = Beginning { config: replica, founding, peers, servers: &servers };
     let invited = beginning.listen_first().await;
     let begun = if beginning.awaits_cluster() {
@@ -204,8 +204,8 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
             error!("this node can't go on: {why}; {kept}, start it again");
             NodeEnd::Failed
         }
-        claim = claimed::while_alone(claims, &replica), if founding == Founding::UnlessClaimed => {
-            error!("{}", claimed::two_clusters(claim, &replica, &data));
+        call = missed::while_alone(stray_calls, &replica), if founding == Founding::UnlessMissed => {
+            error!("{}", missed::two_clusters(call, &replica, &data));
             NodeEnd::Failed
         }
         why = running.ended() => {

@@ -3,12 +3,12 @@
 //! With an invitation, a member gives such a node its cluster id and node id.
 
 mod called_node;
-mod claims;
 mod connection_limit;
 mod handshake_error;
 mod handshake_server;
 mod handshakes;
 mod peeked_stream;
+mod stray_calls;
 #[cfg(test)]
 mod tests;
 mod throttled_log;
@@ -22,13 +22,13 @@ use crate::peers::Peers;
 use crate::roster::{LocalNode, Roster};
 use crate::tls::{PeerSecurity, TlsError};
 use called_node::{CalledNode, MemberNode};
-pub use claims::{Claim, Claims};
 use connection_limit::ConnectionLimit;
 use handshake_server::HandshakeServer;
 use kunci_process::{Listener, Network};
 use kunci_types::NodeId;
 use std::net::SocketAddr;
 use std::sync::Arc;
+pub use stray_calls::{StrayCall, StrayCalls};
 use throttled_log::ThrottledLog;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
@@ -39,7 +39,7 @@ pub struct PeerEndpoint {
     listener: Listener,
     network: Network,
     security: PeerSecurity,
-    claims: watch::Sender<Option<Claim>>,
+    stray_calls: watch::Sender<Option<StrayCall>>,
 }
 
 /// A connection whose handshake is over.
@@ -90,7 +90,7 @@ impl PeerEndpoint {
         // Remember resolved names, so that members find each other while DNS is down. A stale address is safe, since the
         // handshake checks who answers.
         let network = listener.network().clone().remembering_names();
-        Self { network, listener, security, claims: watch::Sender::new(None) }
+        Self { network, listener, security, stray_calls: watch::Sender::new(None) }
     }
 
     /// Where it listens.
@@ -109,8 +109,8 @@ impl PeerEndpoint {
     }
 
     /// The calls for a member of another cluster that reach this endpoint from now on. All are refused.
-    pub fn claims(&self) -> Claims {
-        Claims(self.claims.subscribe())
+    pub fn stray_calls(&self) -> StrayCalls {
+        StrayCalls(self.stray_calls.subscribe())
     }
 
     /// Checks that the certificate, if there is one, names `node_id`.
@@ -127,8 +127,8 @@ impl PeerEndpoint {
     pub async fn invitation(&mut self, me: &Member, peers: Option<&Peers>) -> Invited {
         let (invitations, mut invited) = mpsc::channel(1);
         let host = CalledNode::New { member: me.clone(), peers: peers.cloned(), invitations };
-        let (security, claims) = (self.security.clone(), self.claims.clone());
-        let handshake_server = HandshakeServer { security, host, claims, log: ThrottledLog::default() };
+        let (security, stray_calls) = (self.security.clone(), self.stray_calls.clone());
+        let handshake_server = HandshakeServer { security, host, stray_calls, log: ThrottledLog::default() };
         tokio::select! {
             biased;
             never = handshakes::run(&mut self.listener, Arc::new(handshake_server)) => match never {},
@@ -145,7 +145,7 @@ impl PeerEndpoint {
         member: Member,
         to: mpsc::Sender<Incoming>,
     ) -> EndpointGuard {
-        let Self { mut listener, security, claims, .. } = self;
+        let Self { mut listener, security, stray_calls, .. } = self;
         let closed = CancellationToken::new();
         let (places, cell_places) = (ConnectionLimit::default(), ConnectionLimit::of_cells());
         let host = CalledNode::Node(MemberNode {
@@ -158,7 +158,7 @@ impl PeerEndpoint {
             closed: closed.clone(),
         });
         let handshake_server =
-            Arc::new(HandshakeServer { security, host, claims, log: ThrottledLog::default() });
+            Arc::new(HandshakeServer { security, host, stray_calls, log: ThrottledLog::default() });
         let taking =
             kunci_process::spawn(
                 async move { match handshakes::run(&mut listener, handshake_server).await {} },

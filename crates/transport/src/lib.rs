@@ -29,7 +29,7 @@ mod version;
 pub use calls::{CallsFrom, IncomingConnections};
 pub use cluster_id::{ClusterId, random_cluster_id};
 pub use dial::{DialError, DialStep, Dialer, NodeAtAddress};
-pub use endpoint::{Claim, Claims, EndpointGuard, Incoming, Invited, PeerEndpoint};
+pub use endpoint::{EndpointGuard, Incoming, Invited, PeerEndpoint, StrayCall, StrayCalls};
 pub use frame::{BODY_BYTES_MAX, Frame, FrameReader, FrameWriter, Frames, PeerConnection};
 pub use handshake::{Purpose, RefusalCode};
 pub use member::Member;

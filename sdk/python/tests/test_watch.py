@@ -109,7 +109,8 @@ async def test_a_watch_outlives_the_leader_without_a_gap_or_a_repeat(
 ) -> None:
     monkeypatch.setattr("kunci_client._http.nodes._SILENCE_MAX", 1)
     with ExitStack() as stack:
-        leader, others = stack.enter_context(serve(tmp_path)), []
+        leader, others = stack.enter_context(serve(tmp_path, "--wait-for-cluster")), []
+        run_kunci(tmp_path, f"cluster init --open --endpoints {leader.endpoint}")
         for directory in (tmp_path / "2", tmp_path / "3"):
             node = stack.enter_context(serve(directory, "--wait-for-cluster"))
             others.append(node.endpoint)

@@ -38,6 +38,9 @@ impl Quorum {
     pub(crate) async fn add(&self, peer: &str, replaces: Option<NodeId>) -> Result<Added, ChangeRefused> {
         let _changing = self.begin_change().await?;
         let membership = self.settled_membership().await?;
+        if self.parts.forms_by_itself && membership.members.len() == 1 {
+            return Err(ChangeRefused::FormsByItself { address: self.parts.member.address.clone() });
+        }
         let known = membership.newest_at(peer);
         // The repeat of a finished replacement goes on as the repeat of an addition: the old member is gone, and the newest is there.
         let is_newest = known == Some(self.ids_used());

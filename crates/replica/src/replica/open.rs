@@ -215,6 +215,7 @@ async fn build(
         member_health: Arc::default(),
         disk,
         tokens_follow_clock: config.tokens_follow_clock,
+        forms_by_itself: config.forms_by_itself,
         large_request_names: config.large_request_names,
         clocks: ClockCheck::default(),
         slow_requests: SlowRequests::new(config.slow_request),

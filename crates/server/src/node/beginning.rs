@@ -2,8 +2,8 @@
 //!
 //! Exactly one of the three happens. A node that may be meant for another cluster never forms one by itself (contributing/design.md).
 
-use super::claimed;
 use super::inputs::Founding;
+use super::missed;
 use super::servers::Servers;
 use super::systemd;
 use crate::config::Settings;
@@ -31,18 +31,18 @@ pub(super) struct Beginning<'a> {
 impl Beginning<'_> {
     /// Listens for a moment before an empty node forms a cluster by itself. Returns the invitation that came meanwhile.
     pub(super) async fn listen_first(&mut self) -> Option<Invited> {
-        if self.founding != Founding::UnlessClaimed || Replica::has_identity(&self.config.data) {
+        if self.founding != Founding::UnlessMissed || Replica::has_identity(&self.config.data) {
             return None;
         }
-        let mut claims = self.peers.claims();
+        let mut stray_calls = self.peers.stray_calls();
         let invited =
-            timeout(claimed::called_within(&self.config), self.peers.invitation(&self.config.member, None))
+            timeout(missed::called_within(&self.config), self.peers.invitation(&self.config.member, None))
                 .await
                 .ok();
         if invited.is_none()
-            && let Some(claim) = claims.next().now_or_never()
+            && let Some(call) = stray_calls.next().now_or_never()
         {
-            self.founding = Founding::WhenAskedSinceClaimed(claim);
+            self.founding = Founding::WhenAskedSinceMissed(call);
         }
         invited
     }
@@ -54,18 +54,25 @@ impl Beginning<'_> {
 
     /// Reopens this node's data, joins the cluster that has invited it, or forms a cluster of its own in an empty directory.
     pub(super) async fn at_once(self, invited: Option<Invited>) -> Result<Replica, String> {
-        let (data, claims) = (self.config.data.clone(), self.peers.claims());
-        let within = claimed::called_within(&self.config);
+        let (data, stray_calls) = (self.config.data.clone(), self.peers.stray_calls());
+        let within = missed::called_within(&self.config);
         let replica = if let Some(invited) = invited {
             join(self.config, self.peers, invited).await?
         } else if Replica::has_identity(&data) {
+            let forms_by_itself = self.config.forms_by_itself;
             let replica = Replica::open(self.config, self.peers).await.map_err(|why| why.to_string())?;
             let (directory, cluster) = (data.display(), replica.cluster_id());
             info!("data directory {directory}: node {} of cluster {cluster}", replica.node_id());
-            if self.founding == Founding::UnlessClaimed
-                && let Some(claim) = claimed::at_start(claims, &replica, within).await
+            if forms_by_itself && !missed::is_alone(&replica) {
+                warn!(
+                    "this node is one of several members: always start it with --wait-for-cluster, or it may form a second \
+                     cluster when its data directory is empty"
+                );
+            }
+            if self.founding == Founding::UnlessMissed
+                && let Some(call) = missed::at_start(stray_calls, &replica, within).await
             {
-                return Err(claimed::two_clusters(claim, &replica, &data));
+                return Err(missed::two_clusters(call, &replica, &data));
             }
             replica
         } else {
@@ -84,27 +91,27 @@ impl Beginning<'_> {
     /// Waits until a client asks this node to form a cluster, or a member invites it.
     pub(super) async fn wait(self) -> Result<Replica, String> {
         self.log_what_is_awaited();
-        if matches!(self.founding, Founding::WhenAskedSinceClaimed(_)) {
+        if matches!(self.founding, Founding::WhenAskedSinceMissed(_)) {
             systemd::tell_awaiting().await;
         }
         let Self { config, mut peers, servers, .. } = self;
         let (data, me, replication) =
             (config.data.clone(), config.member.clone(), config.replication.clone());
-        let mut claims = peers.claims();
+        let mut stray_calls = peers.stray_calls();
         // A request that the clock or another cluster doesn't allow is refused, and the node waits on.
         let asked_to_form = async {
             loop {
                 let asked = servers.http.asked_to_form().await;
-                // Only a node that was claimed before listens whether that goes on.
-                let claim = match claims.next().now_or_never() {
+                // Only a node that was missed before listens whether that goes on.
+                let call = match stray_calls.next().now_or_never() {
                     Some(_) => {
-                        timeout(claimed::called_without_leader_within(&config), claims.next()).await.ok()
+                        timeout(missed::called_without_leader_within(&config), stray_calls.next()).await.ok()
                     }
                     None => None,
                 };
-                match (claim, config.floor_of_new_cluster(asked.token_floor)) {
+                match (call, config.floor_of_new_cluster(asked.token_floor)) {
                     (None, Ok(_)) => break asked,
-                    (Some(claim), _) => asked.failed(claimed::refusal_to_form(claim)),
+                    (Some(call), _) => asked.failed(missed::refusal_to_form(call)),
                     (None, Err(why)) => asked.failed(why.to_string()),
                 }
             }
@@ -152,9 +159,9 @@ impl Beginning<'_> {
                 self.config.data.display()
             );
         }
-        if let Founding::WhenAskedSinceClaimed(claim) = self.founding {
+        if let Founding::WhenAskedSinceMissed(call) = self.founding {
             return warn!(
-                "data directory {} is empty, but {claim}: it waits. Start it with its data, or take it back as a new member: \
+                "data directory {} is empty, but {call}: it waits. Start it with its data, or take it back as a new member: \
                  kunci cluster repair --after 0s --endpoints <a member>",
                 self.config.data.display()
             );

@@ -7,7 +7,7 @@ use crate::native::NativeLimits;
 use crate::protocols::ProtocolSettings;
 use futures::stream::{BoxStream, Stream, StreamExt as _};
 use kunci_process::Listener;
-use kunci_replica::{Claim, PeerEndpoint, Replica, ReplicaConfig};
+use kunci_replica::{PeerEndpoint, Replica, ReplicaConfig, StrayCall};
 use std::path::Path;
 
 /// The inputs of a node: its listeners and its settings.
@@ -37,9 +37,9 @@ pub enum Founding {
     /// It forms a cluster of its own. No other node can know its peer address.
     AtOnce,
     /// It forms a cluster of its own, and ends that one if another cluster calls it as a member.
-    UnlessClaimed,
+    UnlessMissed,
     /// It waits to be given a cluster, because another cluster calls it as a member.
-    WhenAskedSinceClaimed(Claim),
+    WhenAskedSinceMissed(StrayCall),
     /// It waits to be given a cluster, because its settings say so.
     WhenAsked,
     /// It waits to be given a cluster, because other machines can reach it.
@@ -47,9 +47,14 @@ pub enum Founding {
 }
 
 impl Founding {
+    /// Whether an empty node forms a cluster without being asked.
+    pub(super) fn is_by_itself(self) -> bool {
+        matches!(self, Self::AtOnce | Self::UnlessMissed)
+    }
+
     /// Whether a node with this data directory must wait until it is given a cluster.
     pub(super) fn awaits_cluster(self, data: &Path) -> bool {
-        !Replica::has_identity(data) && !matches!(self, Self::AtOnce | Self::UnlessClaimed)
+        !Replica::has_identity(data) && !self.is_by_itself()
     }
 }
 

@@ -82,6 +82,7 @@ pub(super) fn open(
         replica: ReplicaConfig {
             replication: settings.replication.clone(),
             tokens_follow_clock: !settings.small_tokens,
+            forms_by_itself: founding.is_by_itself() && !settings.expect_data,
             queued_commands_max: settings.queued_commands_max,
             slow_request: settings.slow_request,
             thread: TaskThread::start("replication").map_err(ListenError::Thread)?,
@@ -106,7 +107,7 @@ pub(super) fn founding(settings: &Settings, security: &PeerSecurity) -> Founding
         _ if settings.replication.peers().is_some() => Founding::WhenAsked,
         (true, _) => Founding::WhenAsked,
         (false, true) if settings.peer.port() == 0 => Founding::AtOnce,
-        (false, true) => Founding::UnlessClaimed,
+        (false, true) => Founding::UnlessMissed,
         (false, false) => Founding::WhenAskedSinceReachable,
     }
 }

@@ -240,7 +240,9 @@ fn not_changed(refused: &ChangeRefused) -> Problem {
         ChangeRefused::VersionTooOld { .. } => Code::VersionTooOld,
         ChangeRefused::NotNew { .. } => Code::AlreadyFormed,
         ChangeRefused::NotAMember { .. } => Code::UnknownNode,
-        ChangeRefused::Unsafe { .. } | ChangeRefused::LastVoter { .. } => Code::UnsafeChange,
+        ChangeRefused::Unsafe { .. }
+        | ChangeRefused::LastVoter { .. }
+        | ChangeRefused::FormsByItself { .. } => Code::UnsafeChange,
         ChangeRefused::WasRemoved { .. }
         | ChangeRefused::Emptied { .. }
         | ChangeRefused::NotReady { .. }

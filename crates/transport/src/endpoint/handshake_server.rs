@@ -1,9 +1,9 @@
 //! The steps and time limits of the handshake on the called side.
 
 use super::called_node::{AdmittedPeer, CalledNode, Destination};
-use super::claims::Claim;
 use super::handshake_error::HandshakeError;
 use super::peeked_stream::PeekedStream;
+use super::stray_calls::StrayCall;
 use super::throttled_log::ThrottledLog;
 use crate::handshake::{
     self, HandshakeAnswer, HandshakeRefusal, HandshakeWelcome, Hello, RefusalCode, Unreadable,
@@ -27,7 +27,7 @@ const READ_WITHIN: Duration = Duration::from_secs(1);
 pub(super) struct HandshakeServer {
     pub(super) security: PeerSecurity,
     pub(super) host: CalledNode,
-    pub(super) claims: watch::Sender<Option<Claim>>,
+    pub(super) stray_calls: watch::Sender<Option<StrayCall>>,
     pub(super) log: ThrottledLog,
 }
 
@@ -126,7 +126,7 @@ impl HandshakeServer {
             if let (RefusalCode::NoCluster | RefusalCode::OtherCluster, Some(called)) =
                 (refusal.code(), hello.to)
             {
-                self.claims.send_replace(Some(Claim { caller, called }));
+                self.stray_calls.send_replace(Some(StrayCall { caller, called }));
             }
         });
         let (version, way) = way.map_err(HandshakeError::Refused)?;

@@ -86,7 +86,8 @@ def test_programs_that_have_not_arrived_are_awaited_by_the_next_attempt_too(stac
 
 
 def test_a_protocol_that_is_off_on_one_node_is_found_before_the_switch(stack: ExitStack, prefix: str) -> None:
-    leader = stack.enter_context(Node(LOGS))
+    leader = stack.enter_context(Node(LOGS, "--wait-for-cluster"))
+    leader.command("cluster", "init", "--open")
     other = stack.enter_context(Node(LOGS, "--wait-for-cluster", "--protocols", "http,native"))
     leader.command("cluster", "add", other.peer)
     assert "off on node 2" in Import(stack, "redis", prefix)("--dry-run", "--watch", "100ms", "--endpoints", leader.address, code=1)

@@ -203,3 +203,22 @@ fn a_member_that_formed_a_cluster_while_the_others_were_down_ends_when_they_retu
     has(&nodes.log(2), "two clusters would grant the same lock");
     assert!(!nodes.launch(2, &[]).wait().success(), "a supervisor's restart doesn't bring it back");
 }
+
+#[test]
+fn a_node_that_forms_a_cluster_by_itself_takes_in_members_only_after_a_restart_with_the_flag() {
+    let mut nodes = Cluster::of(2).stopped();
+    nodes.launch(0, &[]).until_ready();
+    nodes.start_node(1);
+    nodes.done_at(0, "acquire early --ttl 1h");
+    let add = format!("cluster add {}", nodes.peer(1));
+
+    for words in [&add, "cluster form --open"] {
+        let refused = ask(&nodes, &[0, 1], words);
+        assert_eq!(refused.code, Some(1), "{words}");
+        has(&refused.stderr, "restart it with --wait-for-cluster");
+    }
+
+    nodes.restart(0);
+    assert_eq!(nodes.done_at(0, &add), "node 2 is a voter\n");
+    has(&ask(&nodes, &[1], "exec early --try -- true").stderr, "early: held by");
+}

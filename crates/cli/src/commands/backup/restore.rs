@@ -274,8 +274,8 @@ fn human_form(body: &RestoredJson, node_id: u64) -> String {
              restore again with --token-floor."
         }
         false => {
-            "Start the node with this directory. Then start the others with empty directories and --wait-for-cluster, and add each: \
-             kunci cluster add"
+            "Start the node with this directory. If it had other members, give it and them --wait-for-cluster, start them with empty \
+             directories, and add each: kunci cluster add"
         }
     };
     let rejoin = match body.is_cell {

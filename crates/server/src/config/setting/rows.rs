@@ -153,7 +153,7 @@ impl Setting {
                 Some("false"),
                 ValueKind::Switch,
                 "If the data directory is empty, wait for `kunci cluster form`, `init` or `add`. Without this \
-                 setting, a node that listens only on loopback forms a cluster by itself, unless a cluster calls it as a member",
+                 setting, a node that listens only on loopback forms a cluster by itself, which no other node can join",
             ),
             Self::ExpectData => (
                 "expect_data",

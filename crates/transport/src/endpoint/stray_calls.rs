@@ -8,35 +8,35 @@ use tokio::sync::watch;
 
 /// A call for a member of a cluster to which this node doesn't belong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Claim {
+pub struct StrayCall {
     pub(super) caller: NodeIdentity,
     pub(super) called: NodeId,
 }
 
-impl Claim {
+impl StrayCall {
     /// The caller's cluster.
     pub fn cluster_id(&self) -> ClusterId {
         self.caller.cluster_id
     }
 }
 
-impl fmt::Display for Claim {
+impl fmt::Display for StrayCall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} calls this node as its node {}", self.caller, self.called)
     }
 }
 
-/// The claims that an endpoint gets after this value was made.
+/// The stray calls that an endpoint gets after this value was made.
 #[derive(Debug)]
-pub struct Claims(pub(super) watch::Receiver<Option<Claim>>);
+pub struct StrayCalls(pub(super) watch::Receiver<Option<StrayCall>>);
 
-impl Claims {
-    /// The latest claim that this hasn't returned yet. Waits for one, and forever if the endpoint is closed.
-    pub async fn next(&mut self) -> Claim {
+impl StrayCalls {
+    /// The latest one that this hasn't returned yet. Waits for one, and forever if the endpoint is closed.
+    pub async fn next(&mut self) -> StrayCall {
         let is_open = self.0.changed().await.is_ok();
-        let claim = *self.0.borrow_and_update();
-        match claim {
-            Some(claim) if is_open => claim,
+        let call = *self.0.borrow_and_update();
+        match call {
+            Some(call) if is_open => call,
             _ => std::future::pending().await,
         }
     }
