@@ -26,6 +26,7 @@ mod limits;
 mod names;
 mod number;
 mod number_text;
+mod permits;
 mod polled;
 mod redlock;
 mod release;
@@ -39,6 +40,7 @@ mod value;
 
 pub use clock::RemoteTime;
 pub use helper::{HelperName, is_beside_lock};
+pub use permits::{is_list, takes_permit};
 pub use sentinel::{RedisMaster, SentinelView};
 pub use subscribers::{SubscriberReport, Subscribers};
 pub use value::{adds_member, has_members};

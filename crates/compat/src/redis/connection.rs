@@ -503,11 +503,17 @@ impl RedisConnection {
 
     /// Decides one job at once.
     async fn decide(&mut self, job: &KeyJob) -> Served {
+        Ok(self.decide_unless_closed(job).await?.unwrap_or_else(|refusal| refusal))
+    }
+
+    /// As [`Self::decide`]. The error is the answer of a job that a closure has refused.
+    async fn decide_unless_closed(&mut self, job: &KeyJob) -> Served<Result<RedisAnswer, RedisAnswer>> {
         let decided =
             self.user.decide(std::slice::from_ref(job), self.tracking_use()).await.map_err(Hangup::from)?;
         self.note(&decided)?;
         self.track(&decided).await;
-        Ok(decided.answers.into_iter().next().ok_or(Hangup::OutcomeUnknown)?)
+        let answer = decided.answers.into_iter().next().ok_or(Hangup::OutcomeUnknown)?;
+        Ok(if decided.is_closed { Err(answer) } else { Ok(answer) })
     }
 }
 

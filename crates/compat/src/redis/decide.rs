@@ -49,6 +49,8 @@ pub(crate) struct Decided {
     pub(crate) revision: Option<Revision>,
     /// Whether a name was blocked, as by a closure.
     pub(crate) has_met_block: bool,
+    /// Whether the answer is the error of a closure.
+    pub(crate) is_closed: bool,
 }
 
 impl Decided {

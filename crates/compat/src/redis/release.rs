@@ -7,7 +7,7 @@ use crate::redis::helper::{HelperName, is_latch};
 use crate::redis::limits::NAME_BYTES_MAX;
 use crate::redis::names::is_channel;
 use crate::redis::value::{RedisType, member_count};
-use kunci_core::key::{COLLECTION_BYTES_MAX, KeyLife, ValueTag};
+use kunci_core::key::{COLLECTION_BYTES_MAX, ValueTag};
 use kunci_types::{KeyValue, ResourceName};
 
 /// Refuses to give a lock one more holder if a release could then no longer look at the key of each holder, and delete it.
@@ -44,20 +44,6 @@ pub(crate) fn tag_wake_ups(footprint: &mut Footprint) {
     });
     for value in wake_ups.take(released.max(1)) {
         *value = ValueTag::of(value).with(ValueTag::EXEMPT).on(value.clone());
-    }
-}
-
-/// Lets a push make a closed list anew. When all permits of a semaphore are taken, its list is gone.
-pub(crate) fn tag_returned_permits(footprint: &mut Footprint, is_closed: impl Fn(&ResourceName) -> bool) {
-    for (name, after) in &mut footprint.written {
-        if let Some((value, life)) = after
-            && RedisType::of(value) == RedisType::List
-            && !matches!(life, KeyLife::For(_))
-            && footprint.looked.get(name) == Some(&0)
-            && is_closed(name)
-        {
-            *value = ValueTag::of(value).with(ValueTag::EXEMPT).on(value.clone());
-        }
     }
 }
 

@@ -207,6 +207,11 @@ impl View<'_> {
             .collect()
     }
 
+    /// Whether [`Self::closures`] has any.
+    pub fn has_closures(&self) -> bool {
+        self.head.closures.iter().len() + self.head.closures.ranges().len() > 0
+    }
+
     /// The closures in force, in order of id, and then a cell's closed ranges.
     pub fn closures(&self) -> Vec<ClosureView> {
         let ranges = self.head.closures.ranges().map(|(_, closed)| &closed.closure);

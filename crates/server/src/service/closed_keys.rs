@@ -11,7 +11,7 @@
 
 use super::{AdmittedCall, Refused, Service};
 use kunci_compat::etcd::awaited_queue;
-use kunci_compat::redis::{adds_member, has_members};
+use kunci_compat::redis::{adds_member, has_members, is_list, takes_permit};
 use kunci_core::key::tree::{ZnodeMode, ZnodeWrite, parent_of};
 use kunci_core::key::{
     CHANNEL_SUFFIX, KeyLife, KeyOperation, KeyRefusal, KeyReply, KeyRequest, KeySelection, Put, Transaction,
@@ -20,13 +20,12 @@ use kunci_core::key::{
 use kunci_core::reply::Obstacle;
 use kunci_core::view::View;
 use kunci_replica::LogAnswer;
-use kunci_types::{KeyValue, Origin, ResourceName, ValueForm};
+use kunci_types::{Origin, RESTORE_CLOSURE, ResourceName};
 
 impl Service {
     /// Whether a closure covers a name in this node's state, which may be behind the leader's.
     pub(crate) fn is_closed_here(&self, name: &ResourceName) -> bool {
-        let is_closed =
-            |view: View<'_>| !view.closures().is_empty() && closed(&view, name.as_str()).is_some();
+        let is_closed = |view: View<'_>| view.has_closures() && closed(&view, name.as_str()).is_some();
         self.replica.local_view(|table| is_closed(table.view())).value
     }
 
@@ -62,7 +61,7 @@ impl Service {
 
 /// Whether a request writes to a closed lock in a way that may be a grant.
 fn writes_closed_lock(view: &View<'_>, request: &KeyRequest) -> bool {
-    !view.closures().is_empty()
+    view.has_closures()
         && (closed_znode(view, request).is_some()
             || closed_permits(view, request.transaction().into_iter().flat_map(Transaction::operations))
                 .is_some()
@@ -83,24 +82,17 @@ fn refused_write(view: &View<'_>, request: &KeyRequest, origin: &Origin) -> Opti
         KeyOperation::Put(put) if is_grant(put) => closed_put(view, put),
         KeyOperation::Put(_) | KeyOperation::Range(_) | KeyOperation::Delete(_) => None,
     });
-    let is_release = branch.iter().any(|operation| is_part_of_release(view, operation));
-    granted.or_else(|| closed_permits(view, branch.iter()).filter(|_| !is_release))
+    let is_unlock = branch.iter().any(|operation| deletes_lock(view, operation));
+    granted.or_else(|| closed_permits(view, branch.iter()).filter(|_| !is_unlock))
 }
 
-/// Whether an operation publishes a message, or deletes a lock. Such a script may also return a permit, or tidy up a queue.
-fn is_part_of_release(view: &View<'_>, operation: &KeyOperation) -> bool {
-    match operation {
-        KeyOperation::Put(put) => put.name.as_str().ends_with(CHANNEL_SUFFIX),
-        KeyOperation::Delete(KeySelection::One(name)) => {
-            view.key(name).is_some_and(|key| !is_list(&key.value))
-        }
-        KeyOperation::Delete(_) | KeyOperation::Range(_) => false,
-    }
+/// Whether an operation deletes a lock. Its script may also tidy up the list of that lock's waiters.
+fn deletes_lock(view: &View<'_>, operation: &KeyOperation) -> bool {
+    let KeyOperation::Delete(KeySelection::One(name)) = operation else { return false };
+    view.key(name).is_some_and(|key| !is_list(&key.value))
 }
 
-/// The closure of a list that these operations shorten, or of a number that they count up or down.
-///
-/// Some semaphores count their free permits and others the taken ones, so either direction may be a grant.
+/// The closure of a list or a number from which these operations take a permit.
 fn closed_permits<'a>(
     view: &View<'_>,
     mut operations: impl Iterator<Item = &'a KeyOperation>,
@@ -112,21 +104,16 @@ fn closed_permits<'a>(
             KeyOperation::Delete(_) | KeyOperation::Range(_) => return None,
         };
         let before = view.key(name)?;
-        let takes = if is_list(&before.value) {
-            let wakes_waiters =
-                ValueTag::of(&before.value).has(ValueTag::EXEMPT) && before.remaining_ms.is_some();
-            !wakes_waiters && after.is_none_or(|after| after.as_bytes().len() < before.value.as_bytes().len())
-        } else {
-            after.is_some_and(|after| {
-                ValueTag::of(after).has(ValueTag::COUNTER) && after.as_bytes() != before.value.as_bytes()
-            })
-        };
-        closed(view, name.as_str()).filter(|_| takes)
+        let tag = ValueTag::of(&before.value);
+        let wakes_waiters = tag.has(ValueTag::EXEMPT) && before.remaining_ms.is_some();
+        let takes =
+            !wakes_waiters && !name.as_str().ends_with(CHANNEL_SUFFIX) && takes_permit(&before.value, after);
+        // A restore has made counters skip ahead, so they admit nobody.
+        let skips_ahead = after.is_some_and(|after| ValueTag::of(after).has(ValueTag::ONLY_GROWS));
+        let closure = view.status(name).closure.filter(|_| takes)?;
+        (!skips_ahead || closure.id.as_str() != RESTORE_CLOSURE)
+            .then(|| KeyRefusal::Blocked { resource: name.clone(), by: Obstacle::Closed(closure) })
     })
-}
-
-fn is_list(value: &KeyValue) -> bool {
-    value.form() == ValueForm::List && !has_members(value)
 }
 
 /// The closure of the lock with several keys or members to which a put belongs.

@@ -77,12 +77,19 @@ fn a_closed_lock_with_members_gets_no_new_one_and_its_holders_renew_and_release(
 fn a_closed_list_or_number_gives_no_permit_and_takes_one_back() {
     let nodes = Cluster::of(1).flags(PROTOCOLS).start();
     let mut client = Client::to(nodes.address(0));
+    let publishing =
+        |call: &str| format!("EVAL redis.call('publish','woken',1);return(redis.call({call})) 0");
     for command in [
         "INCR invoice",
         "RPUSH list a",
-        "SET free 3",
+        "SET free 4",
+        "DECRBY free 2",
+        "SET unused 1",
+        "SET taken 0",
         "INCRBY taken 2",
-        "DECR taken",
+        "RPUSH pool a",
+        "RPOPLPUSH pool in-use",
+        &publishing("'incrby','signals',2"),
         "SET lock me PX 600000",
     ] {
         assert!(!client.ask(command).starts_with('-'), "{command}");
@@ -90,28 +97,45 @@ fn a_closed_list_or_number_gives_no_permit_and_takes_one_back() {
     let closed = run(&mut nodes.command("close --all --reason work"));
     assert_eq!((closed.code, closed.stderr.as_str()), (Some(0), ""));
 
-    assert_eq!(client.ask("RPUSH list b"), ":2");
+    for release in [
+        "RPUSH list b",
+        "RPUSH all-taken a",
+        "INCR free",
+        "DECR taken",
+        "RPOPLPUSH in-use pool",
+        &publishing("'incr','signals'"),
+    ] {
+        assert!(!client.ask(release).starts_with('-'), "{release}");
+    }
     for take in [
         "LPOP list",
         "LPOP list 2",
-        "BLPOP list 1",
         "LREM list 0 a",
         "LTRIM list 1 1",
-        "RPOPLPUSH list busy",
+        "LPOP all-taken",
+        "RPOPLPUSH pool in-use",
         "INCR invoice",
         "DECR free",
+        "DECR unused",
+        "INCR unused",
         "INCR taken",
+        "DECR signals",
+        &publishing("'decr','free'"),
+        &publishing("'incr','taken'"),
+        &publishing("'lpop','list'"),
     ] {
         let refused = client.ask(take);
         assert!(refused.starts_with("-ERR") && refused.contains("closed"), "{take}: {refused}");
     }
-    assert_eq!(client.ask("RPUSH all-taken a"), ":1");
-    assert!(client.ask("LPOP all-taken").starts_with("-ERR"));
-    // The releases of Redisson's semaphore and of its fair lock.
-    assert_eq!(client.ask("EVAL redis.call('publish','woken',1);return(redis.call('incr','taken')) 0"), ":2");
+    assert_eq!(client.ask("BLPOP list 0.01"), client.ask("BLPOP nothing 0.01"));
+    // The release of Redisson's fair lock.
     assert_eq!(client.ask("EVAL redis.call('lpop','list');return(redis.call('del','lock')) 0"), ":1");
 
+    let mut waiter = Client::to(nodes.address(0));
+    let popped = std::thread::spawn(move || waiter.ask("BLPOP pool 0"));
+    assert_eq!(client.ask("BLPOP pool 0.2"), client.ask("BLPOP nothing 0.01"));
     assert_eq!(run(&mut nodes.command("open --all")).code, Some(0));
+    assert!(popped.join().unwrap().contains("pool"));
     assert_eq!([client.ask("LLEN list"), client.ask("DECR free")], [":1", ":2"]);
 }
 

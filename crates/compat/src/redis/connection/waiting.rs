@@ -16,8 +16,12 @@ use futures::{FutureExt as _, StreamExt as _};
 use kunci_core::key::{KeyEvent, KeySelection};
 use kunci_types::ResourceName;
 use std::collections::BTreeSet;
+use std::time::Duration;
 use tokio::task::unconstrained;
 use tokio::time::Instant;
+
+/// How often a client asks again for a closed list. No event of a key tells of an opening.
+const CLOSED_RETRY_EVERY: Duration = Duration::from_millis(500);
 
 /// The lists that one client waits for.
 #[derive(Default)]
@@ -68,7 +72,7 @@ impl RedisConnection {
         match self.pop_at_signal(&job, keys, lists, deadline).await {
             // What ends a watch, such as a move to another cell, usually refuses the command too, and its error says why.
             Err(Unanswered::Hangup(Hangup::WatchEnded)) if !self.stop.is_cancelled() => {
-                match self.try_to_pop(&job).await? {
+                match self.pop_when_open(&job, deadline).await? {
                     RedisAnswer::NilList => Err(Hangup::WatchEnded.into()),
                     answer => Ok(answer),
                 }
@@ -85,7 +89,7 @@ impl RedisConnection {
         deadline: Option<Instant>,
     ) -> Served {
         let server = self.user.server.clone();
-        let mut answer = self.try_to_pop(job).await?;
+        let mut answer = self.pop_when_open(job, deadline).await?;
         while answer == RedisAnswer::NilList {
             let Some(noted) = self.wait_for(lists.note_change(), deadline).await? else { break };
             noted?;
@@ -97,7 +101,7 @@ impl RedisConnection {
                 };
                 if lists.take_signal_hint()? {
                     self.user.keys.allow_late(true);
-                    let popped = self.try_to_pop(job).await;
+                    let popped = self.pop_when_open(job, deadline).await;
                     self.user.keys.allow_late(false);
                     answer = popped?;
                 }
@@ -106,13 +110,24 @@ impl RedisConnection {
         Ok(answer)
     }
 
-    async fn try_to_pop(&mut self, job: &KeyJob) -> Served {
-        // Reads all pending input first, to notice a client that has closed the connection. It must not take a signal.
-        while let Some(read) = unconstrained(self.wire.read()).now_or_never() {
-            read?;
+    /// Tries to pop once. If a closure refuses that, the client goes on waiting, as for an empty list.
+    async fn pop_when_open(&mut self, job: &KeyJob, deadline: Option<Instant>) -> Served {
+        loop {
+            // Reads all pending input first, to notice a client that has closed the connection. It must not take a signal.
+            while let Some(read) = unconstrained(self.wire.read()).now_or_never() {
+                read?;
+            }
+            match self.decide_unless_closed(job).await? {
+                Ok(RedisAnswer::Nil) => return Ok(RedisAnswer::NilList),
+                Ok(answer) => return Ok(answer),
+                Err(_)
+                    if self.wait_for(kunci_process::sleep(CLOSED_RETRY_EVERY), deadline).await?.is_none() =>
+                {
+                    return Ok(RedisAnswer::NilList);
+                }
+                Err(_) => {}
+            }
         }
-        let answer = self.decide(job).await?;
-        Ok(if answer == RedisAnswer::Nil { RedisAnswer::NilList } else { answer })
     }
 
     /// Waits for the output of `awaited`; `None` at the deadline.

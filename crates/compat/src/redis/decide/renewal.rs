@@ -83,7 +83,13 @@ impl KeyUser {
                 }
             }
             if is_complete {
-                let decided = Decided { answers: vec![answer], footprint, revision, has_met_block: false };
+                let decided = Decided {
+                    answers: vec![answer],
+                    footprint,
+                    revision,
+                    has_met_block: false,
+                    is_closed: false,
+                };
                 return Ok(refusal.map_or(decided, |fault| Decided::refused(fault, 1)));
             }
             kunci_process::sleep(RUN_AGAIN_AFTER).await;

@@ -236,6 +236,7 @@ impl<'a> Rounds<'a> {
             footprint: group.footprint,
             revision: self.revision,
             has_met_block: self.knowledge.has_met_block(),
+            is_closed: false,
         }
     }
 
@@ -265,7 +266,10 @@ impl<'a> Rounds<'a> {
         (self.jobs, self.may_share) = (&self.jobs[..1], false);
         self.return_waiters();
         if is_alone && !self.try_otherwise(problem, footprint) {
-            return Break(Ok(Decided::refused(fault, 1)));
+            return Break(Ok(Decided {
+                is_closed: problem.code == Code::Closed,
+                ..Decided::refused(fault, 1)
+            }));
         }
         Continue(())
     }

@@ -7,8 +7,9 @@ use crate::redis::draft::{NameSource, RunContext};
 use crate::redis::job::{KeyJob, Run};
 use crate::redis::knowledge::NameKnowledge;
 use crate::redis::limits::{FULL_BUDGET, HOT_GROUP_TIME_MAX, QUICK_BUDGET, ScriptBudget};
+use crate::redis::permits::tag_permits;
 use crate::redis::redlock::RedlockServer;
-use crate::redis::release::{check_holders, tag_extension, tag_returned_permits, tag_wake_ups};
+use crate::redis::release::{check_holders, tag_extension, tag_wake_ups};
 use kunci_process::{fair, now, since};
 use kunci_types::ResourceName;
 use std::time::Duration;
@@ -72,7 +73,11 @@ impl KeyUser {
                     Some(hot) => is_first || run.1.looked.contains_key(hot),
                     None => contested_name(&run.1).is_none_or(|name| self.server.hot.queue(name).is_none()),
                 };
-                match (belongs && group.add(connection, run, rules), is_first) {
+                // A closure must see each change by itself: in one commit, a returned permit would hide a taken one.
+                let mut rewritten =
+                    run.1.written.keys().filter(|name| group.footprint.written.contains_key(*name));
+                let is_hidden = rewritten.any(|name| self.keys.is_closed(name));
+                match (belongs && !is_hidden && group.add(connection, run, rules), is_first) {
                     (true, _) => {}
                     (false, true) => return context.budget,
                     (false, false) => break,
@@ -122,7 +127,7 @@ impl KeyUser {
             return (fault.into(), footprint.without_writes());
         }
         tag_wake_ups(&mut footprint);
-        tag_returned_permits(&mut footprint, |name| keys.is_closed(name));
+        tag_permits(&mut footprint, source, |name| keys.is_closed(name));
         tag_extension(&mut footprint);
         (answer, footprint)
     }

@@ -47,8 +47,7 @@ impl SharedTurn {
     ///
     /// Between two runs it usually takes no further ones, because each may need names that haven't been read.
     pub(super) fn take_waiters(&mut self, user: &KeyUser) -> bool {
-        // A closure must see each change by itself: in one commit, a returned permit would hide a taken one.
-        let writer_facts = user.keys.writer_facts().filter(|_| !user.keys.is_closed(self.name()));
+        let writer_facts = user.keys.writer_facts();
         let is_alike = |waiting: &WaitingJobs| {
             writer_facts.is_some()
                 && !waiting.jobs.is_empty()
@@ -101,7 +100,13 @@ impl SharedTurn {
         }
         let parts = group.answers.drain(1..).zip(group.of_others.drain(..));
         for (waiter, (answers, footprint)) in self.waiters.drain(..).zip(parts) {
-            waiter.finish(Box::new(Decided { answers, footprint, revision, has_met_block: false }));
+            waiter.finish(Box::new(Decided {
+                answers,
+                footprint,
+                revision,
+                has_met_block: false,
+                is_closed: false,
+            }));
         }
     }
 }

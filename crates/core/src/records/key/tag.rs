@@ -40,6 +40,9 @@ impl ValueTag {
     /// With [`Self::WITHOUT_TTL`]: `SET` or the like has made the string, so it may be a lock. Only a key that was set with a TTL has
     /// nodes, so this shares the bit of the last one.
     pub const MAY_BE_LOCK: Self = Self(1 << 63);
+    /// The number or list counts the permits that are taken, and not the free ones. Only a string that isn't counted has nodes, so
+    /// this shares the bit of the last but one.
+    pub const TAKEN_PERMITS: Self = Self(1 << 62);
     pub const NODES: Self = Self(((1 << NODE_BITS) - 1) << FLAG_BITS);
 
     pub fn of(value: &KeyValue) -> Self {
