@@ -19,7 +19,7 @@ mod records;
 mod rules;
 mod state;
 
-pub use interface::codec::{DecodeError, ENTRY_FORMAT, SNAPSHOT_FORMAT};
+pub use interface::codec::{DecodeError, SNAPSHOT_FORMAT};
 pub use interface::frozen::{FrozenRead, LARGE_REQUEST_NAMES};
 pub use interface::restore_tokens::{RestoreDoubt, RestoreInputs, RestoredKind};
 pub use interface::salvage::UnappliedEffects;

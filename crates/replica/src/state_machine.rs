@@ -294,6 +294,13 @@ impl Machine {
         self.install(MachineState::of(table, Some(last), self.replication))
     }
 
+    /// Leaves a table without records, to which no entry may be applied. A follower takes its records only for guesses, and for
+    /// reads that check their revision.
+    fn take_records(&self) -> LockTable {
+        let table = &mut self.state_mut().table;
+        std::mem::replace(table, table.without_records())
+    }
+
     /// Replaces the state with `restored`. After an error the replica must stop.
     fn install(&self, restored: MachineState) -> io::Result<()> {
         self.version.check_knows(restored.table.feature_level())?;
@@ -391,8 +398,12 @@ impl StateMachine {
             snapshot.meta().last_log_id >= self.last_applied().0,
             "a snapshot takes back no applied entry"
         );
-        let snapshots = self.snapshots.clone();
-        let kept = async move { restore(&snapshots.keep(snapshot).await?, ReplicationMode::Quorum) };
+        let (snapshots, machine) = (self.snapshots.clone(), self.machine());
+        let kept = async move {
+            let snapshot = snapshots.keep(snapshot).await?;
+            drop(machine.take_records());
+            restore(&snapshot, ReplicationMode::Quorum)
+        };
         self.machine.install(work(self.snapshots.files(), kept).await?)
     }
 

@@ -13,6 +13,7 @@ from servers import until
 BATCH = 1000
 METADATA = base64.urlsafe_b64encode(b"m" * 1023).decode()
 VALUE = b"v" * 16000
+KEY_STEPS_THAT_FIT = 2800
 LOCK, GRANT, PUT = "/v3lockpb.Lock/Lock", "/etcdserverpb.Lease/LeaseGrant", "/etcdserverpb.KV/Put"
 
 Step = Callable[[Crowd, Node, int], object]
@@ -27,6 +28,8 @@ class Load:
     is_at_follower: bool = False
     # Whether what it makes stays in the lock table after its connections have closed.
     is_stored: bool = False
+    # Whether one follower is paused meanwhile, and then needs a snapshot.
+    is_missed: bool = False
 
 
 def native_waiters(crowd: Crowd, node: Node, step: int) -> None:
@@ -57,8 +60,14 @@ def leases(crowd: Crowd, node: Node, step: int) -> None:
     pooled(crowd, node, step, lines.encode(), 100)
 
 
-def keys(crowd: Crowd, node: Node, step: int) -> None:
-    pooled(crowd, node, step, b"".join(resp("SET", f"keys{step}/{number}", VALUE, "EX", "3600") for number in range(20)), 20)
+def keys(crowd: Crowd, node: Node, step: int, value: bytes = VALUE) -> None:
+    pooled(crowd, node, step, b"".join(resp("SET", f"keys{step}/{number}", value, "EX", "3600") for number in range(20)), 20)
+
+
+def rewritten_keys(crowd: Crowd, node: Node, step: int) -> None:
+    """Gives the keys that fit into the table another value in each round."""
+    rounds, place = divmod(step, KEY_STEPS_THAT_FIT)
+    keys(crowd, node, place, VALUE[:-1] + b"%c" % rounds)
 
 
 def sessions(crowd: Crowd, node: Node, step: int) -> None:
@@ -68,7 +77,7 @@ def sessions(crowd: Crowd, node: Node, step: int) -> None:
 
 def pooled(crowd: Crowd, node: Node, step: int, requests: bytes, count: int) -> None:
     """Uses 64 connections in turn."""
-    (crowd.connect(node) if step < 64 else crowd.peers[step % 64]).ask(requests, count=count)
+    (crowd.connect(node) if len(crowd.peers) < 64 else crowd.peers[step % 64]).ask(requests, count=count)
 
 
 def subscriptions(crowd: Crowd, node: Node, step: int) -> None:
@@ -125,6 +134,7 @@ HALF_CALLS = b"".join(grpc(number, PUT, bytes(60000), missing_bytes=1) for numbe
 LOADS = {
     "leases": Load(leases, 500_000, 100, is_stored=True),
     "keys": Load(keys, 70_000, 20, is_stored=True),
+    "missed-keys": Load(rewritten_keys, 130_000, 20, is_stored=True, is_missed=True),
     "sessions": Load(sessions, 110_000, 100, is_stored=True),
     "native-waiters": Load(native_waiters, 270_000, BATCH),
     "http-waiters": Load(http_waiters, 11_000),
@@ -148,7 +158,7 @@ LOADS = {
     "unread-http": Load(unread_http, 600),
     "unread-redis": Load(unread_redis, 600),
 }
-# The table is full in both. The first also fills the memory for clients with waiters, and the second with connections.
+# The table is full in each. The mixtures also fill the memory for clients, with waiters or with connections.
 MIXTURES = {
     "mixture-of-waiters": (
         "sessions",
@@ -160,5 +170,6 @@ MIXTURES = {
         "unread-native",
         "http-connections",
     ),
+    "snapshot-at-follower": ("keys", "missed-keys"),
     "mixture-of-connections": ("keys", "zookeeper-watches", "unfinished-redis", "unread-http", "etcd-connections", "scripts"),
 }

@@ -93,6 +93,7 @@ class Holders:
 def check(names: Sequence[str], cluster: Cluster, tls: ssl.SSLContext | None, scale: float) -> str:
     """Puts the loads on a cluster, each on top of those before it. Returns the figures."""
     leader, follower = cluster.leader(), cluster.follower()
+    other = next(node for node in cluster.nodes if node not in (leader, follower))
     before = [memory(node, "RssAnon") for node in cluster.nodes]
     connections_left = resource.getrlimit(resource.RLIMIT_NOFILE)[0] - OTHER_DESCRIPTORS
     is_whole, crowds = scale >= 1, []
@@ -101,12 +102,17 @@ def check(names: Sequence[str], cluster: Cluster, tls: ssl.SSLContext | None, sc
         for name in names:
             load = LOADS[name]
             crowds.append(crowd := stack.enter_context(closing(Crowd(tls))))
+            if load.is_missed:
+                other.pause()
             for step in range(max(1, int(scale * load.count / load.per_step))):
                 if holders.faults or len(crowd.peers) >= connections_left:
                     is_whole = False
                     break
                 load.step(crowd, follower if load.is_at_follower else leader, step)
             connections_left -= len(crowd.peers)
+            if load.is_missed:
+                other.resume()
+                until("the paused node takes a snapshot", lambda: holders.faults or other.metric("kunci_snapshots_received_total"), 300)
         holders.release()
         refused = sum(peer.was_refused() for crowd in crowds for peer in crowd.peers)
     shortages = sum(int(node.metric("kunci_client_memory_shortages_total")) for node in cluster.nodes)
@@ -126,7 +132,7 @@ def check(names: Sequence[str], cluster: Cluster, tls: ssl.SSLContext | None, sc
 
 
 def main() -> int:
-    rows = {**{name: (name,) for name in LOADS}, **MIXTURES}
+    rows = {**{name: (name,) for name, load in LOADS.items() if not load.is_missed}, **MIXTURES}
     parser = argparse.ArgumentParser(description=__doc__, epilog="KUNCI_BIN names the program.")
     parser.add_argument("--only", default="", metavar="PATTERN", help=f"only the rows that match, of: {', '.join(rows)}")
     parser.add_argument("--scale", type=float, default=1, help="the share of each load; below 1, no refusal is expected")

@@ -33,7 +33,7 @@ pub use bytes::DecodeError;
 pub(crate) use bytes::{ByteReader, ByteWriter};
 
 /// The format of entries with tickets. They come first, and then an entry of one of the other formats.
-pub const ENTRY_FORMAT: u8 = 9;
+const ENTRY_FORMAT: u8 = 9;
 /// The format of entries that record where their commands came from. These origins are encoded after the commands.
 const ENTRY_FORMAT_WITH_ORIGINS: u8 = 8;
 /// The format of entries without known origins. Such an entry always uses it, so that equal entries have equal bytes.
@@ -58,7 +58,7 @@ pub(crate) const SNAPSHOT_FORMAT_WITH_SESSIONS: u8 = 6;
 pub(crate) const SNAPSHOT_FORMAT_WITHOUT_SESSIONS: u8 = 5;
 
 impl Entry {
-    /// The entry's bytes; the first is its format, at most [`ENTRY_FORMAT`].
+    /// The entry's bytes; the first is its format.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = ByteWriter::with_capacity(32 + self.commands.len() * 168);
         if !self.provenance.tickets().is_empty() {

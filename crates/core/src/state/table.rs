@@ -65,6 +65,17 @@ impl LockTable {
         Self { head, access, store, due_max: DUE_PER_ENTRY_MAX, forced_end: None }
     }
 
+    /// A table with the same settings and access rules, no records and revision 0. It stands in for this one while a node reads a
+    /// snapshot, so that the node never needs the memory of both.
+    #[must_use]
+    pub fn without_records(&self) -> Self {
+        Self::of(
+            Head { revision: Revision::ZERO, ..self.head.clone() },
+            self.access.clone(),
+            RecordStore::default(),
+        )
+    }
+
     /// The cluster time of the last applied entry.
     pub fn now(&self) -> ClusterTime {
         self.head.now

@@ -73,7 +73,8 @@ impl Service {
         }
         let origin = self.admit_tree_reads_here(from, request.of_tree()?)?.origin();
         let read = self.replica.local_view(|table| table.view().answer_keys(request, &origin));
-        // A state that doesn't know the session's connection yet would call the session expired or moved.
+        // A state that doesn't know the session's connection yet would call the session expired or moved. So does one that is
+        // being replaced by a snapshot.
         let reply = read.value?.ok().filter(|reply| matches!(reply, KeyReply::Tree(TreeReply::Ran(_))))?;
         Some(KeyAnswer { reply, revision: read.revision })
     }
