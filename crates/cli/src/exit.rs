@@ -13,7 +13,13 @@ pub(crate) const CHECK: &str = "check --endpoints, or start a node with `kunci s
 /// Adds advice to the reason why no node answers, unless a node was reached and the reason has its own.
 pub(crate) fn with_check(why: &str) -> String {
     let has_advice = unstable::is_tls_refusal(why) || why.contains("authority with --ca");
-    if has_advice { why.to_owned() } else { format!("{why}; {CHECK}") }
+    match has_advice {
+        true => why.to_owned(),
+        false if why.contains("belongs to no cluster") => {
+            format!("{why}; `kunci cluster status` says what to do")
+        }
+        false => format!("{why}; {CHECK}"),
+    }
 }
 
 /// The code of a run that succeeded.

@@ -7,7 +7,7 @@ use crate::exit::refusal::with_fix;
 use crate::flags::{JobArgs, WaitArguments};
 use crate::output::{Output, quoted};
 use crate::text::duration::{as_ms, human};
-use crate::text::kinds;
+use crate::text::{kinds, names};
 use kunci_api::wire::{Code, ListedBody};
 use kunci_client::unstable::wire::Calls;
 use kunci_types::{LockSet, ResourceName, Schedule};
@@ -106,9 +106,25 @@ impl<'a> Queueing<'a> {
         acquiring: impl Future<Output = Result<T, kunci_client::Error>>,
     ) -> Result<T, Failure> {
         match (acquiring.await, self.schedule) {
-            (Ok(acquired), _) => Ok(acquired),
+            (Ok(acquired), _) => {
+                self.report_znodes().await;
+                Ok(acquired)
+            }
             (Err(error), None) => Err(self.explain(error.into()).await),
             (Err(error), Some(schedule)) => Err(self.explain_start(error.into(), schedule).await),
+        }
+    }
+
+    /// Warns of a name that is the path of a lock that a ZooKeeper client holds. That lock is another resource.
+    async fn report_znodes(&mut self) {
+        for name in self.locks.resources().iter().map(ResourceName::as_str) {
+            if let Some((note, Ok(path))) =
+                names::note_on_path(name).map(|note| (note, ResourceName::parse(&name[1..])))
+                && let Some(ListedBody { holder: Some(holder), .. }) = self.status(&path).await
+                && holder.starts_with("zookeeper:")
+            {
+                self.output.message(&format!("{} doesn't exclude {}: {note}", quoted(name), quoted(&holder)));
+            }
         }
     }
 

@@ -184,10 +184,18 @@ impl HttpServer {
 
     /// Samples the metrics whose recent changes `GET /cluster` shows.
     pub(crate) async fn keep_sampling(self) -> Infallible {
+        let (mut shortages, mut was_short) = (0, false);
         loop {
             if let Some(sample) = self.shared.sample() {
                 self.shared.samples.push(sample);
             }
+            let is_short = std::mem::replace(&mut shortages, self.shared.memory.shortages()) < shortages;
+            if is_short && !was_short {
+                tracing::warn!(
+                    "the memory for clients is used up, so some are refused: find them, or raise the setting client_bytes_max"
+                );
+            }
+            was_short = is_short;
             kunci_process::sleep(SAMPLE_EVERY).await;
         }
     }
