@@ -18,6 +18,7 @@ use crate::certificates::Certificates;
 use crate::config::{Layers, Settings};
 use crate::signals::Signals;
 use beginning::Beginning;
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use kunci_replica::data_directory::IF_NO_NODE_STARTS;
 use kunci_replica::{Observer, Replica};
@@ -167,7 +168,7 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
     // Certificates may be replaced during the wait for a cluster, too.
     kunci_process::spawn(certificates.clone().keep_up());
     let servers = running.servers.clone();
-    let stray_calls = peers.stray_calls();
+    let (mut stray_calls, may_be_missed) = (peers.stray_calls(), founding.may_be_missed(&replica));
     let mut beginning = Beginning { config: replica, founding, peers, servers: &servers };
     let invited = beginning.listen_first().await;
     let begun = if beginning.awaits_cluster() {
@@ -192,6 +193,10 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
     };
     kunci_process::spawn(leader_notice::announce(replica.clone(), listen, advertised));
     kunci_process::spawn(leader_notice::log_changes(replica.clone(), data.clone()));
+    if !founding.is_by_itself() {
+        // Calls that came before the node was asked to form its cluster have stopped, or it would have refused.
+        stray_calls.next().now_or_never();
+    }
     entered(&replica);
     tokio::select! {
         biased;
@@ -204,7 +209,7 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
             error!("this node can't go on: {why}; {kept}, start it again");
             NodeEnd::Failed
         }
-        call = missed::while_alone(stray_calls, &replica), if founding == Founding::UnlessMissed => {
+        call = missed::while_alone(stray_calls, &replica), if may_be_missed => {
             error!("{}", missed::two_clusters(call, &replica, &data));
             NodeEnd::Failed
         }

@@ -130,7 +130,7 @@ codes! {
     AlreadyFormed = "already_formed", 409, "the node has a cluster", "Nothing, if it is the cluster that you mean; otherwise start a node with an empty data directory.";
     /// The node and its data belong to another cluster. With the reason `wrong_cell`, another cell owns the resource; with `cross_cell`, the
     /// resources are in several cells.
-    OtherCluster = "other_cluster", 409, "the node is of another cluster", "For a resource, ask the cell that owns it. For a node, check the address; to move it to this cluster, start it with an empty data directory.";
+    OtherCluster = "other_cluster", 409, "the node is of another cluster", "For a resource, ask the cell that owns it. For a node, check the address; to move it to this cluster, start it with an empty data directory and --wait-for-cluster.";
     /// The node can't take that role yet: it hasn't caught up, or isn't healthy. With the reason `moving`, the resource moves
     /// to another cell.
     NotReady = "not_ready", 409, "the node isn't ready", "Wait until `GET /cluster` shows it healthy and caught up, or the move has ended, then ask again.";

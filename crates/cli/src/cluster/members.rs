@@ -24,11 +24,18 @@ pub(crate) async fn status(target: &Target, calls: &Calls) -> Result<ClusterBody
     };
     if status.cluster_id.is_some() {
         let others = join_all(addresses.iter().map(|address| timeout(RIVAL_WITHIN, ask(address)))).await;
-        let rival = addresses
-            .iter()
-            .zip(others)
-            .find_map(|(address, other)| claim_on(&status, address, &other.ok()??));
-        return rival.map_or(Ok(status), |text| Err(Failure::new(Exit::Refused, text)));
+        let others =
+            addresses.iter().zip(others).filter_map(|(address, other)| Some((address, other.ok()??)));
+        for (address, other) in
+            others.filter(|(_, other)| other.cluster_id.is_some() && other.cluster_id != status.cluster_id)
+        {
+            // The cells of a federation are clusters that share the names among them.
+            let is_alone = async || calls.cells().await.is_ok_and(|cells| cells.federation.is_none());
+            if share_a_node(&status, &other) || is_alone().await {
+                return Err(two_clusters(&status, address, &other));
+            }
+        }
+        return Ok(status);
     }
     let answers = join_all(addresses.iter().map(ask)).await;
     let silent = addresses.iter().zip(&answers).filter(|(_, answer)| answer.is_none());
@@ -47,17 +54,17 @@ pub(crate) async fn status(target: &Target, calls: &Calls) -> Result<ClusterBody
     Err(Failure::new(Exit::Unavailable, text))
 }
 
-/// Says so if the node that has answered with `own` is also a member of the cluster of `other`. That node has lost its data and formed a
-/// cluster of its own, or it was restored while an old node still runs.
-fn claim_on(own: &ClusterBody, address: &str, other: &ClusterBody) -> Option<String> {
-    let (own_id, other_id) = (own.cluster_id.as_ref()?, other.cluster_id.as_ref()?);
-    let node = own.nodes.iter().find(|node| Some(node.id) == own.node_id)?;
-    (own_id != other_id && other.nodes.iter().any(|member| member.peer == node.peer)).then(|| {
-        format!(
-            "the endpoints belong to two clusters, which can grant the same lock: {} runs cluster {own_id}, but {address} counts it as \
-             a member of cluster {other_id}; if {0} has started without its data, stop it, and start it with that data, or with an \
-             empty directory and --wait-for-cluster; if you have restored it, stop the old nodes for good",
-            node.address
-        )
-    })
+/// Whether the members of two clusters have a peer address in common, as after a restore while an old node still runs.
+fn share_a_node(own: &ClusterBody, other: &ClusterBody) -> bool {
+    own.nodes.iter().any(|node| other.nodes.iter().any(|member| member.peer == node.peer))
+}
+
+fn two_clusters(own: &ClusterBody, address: &str, other: &ClusterBody) -> Failure {
+    let [own_id, other_id] = [own, other].map(|cluster| cluster.cluster_id.as_deref().unwrap_or_default());
+    let text = format!(
+        "the endpoints belong to two clusters, which can grant the same lock: {address} is in cluster {other_id}, and another \
+         endpoint in cluster {own_id}; to make one cluster of new nodes, start each with an empty directory and --wait-for-cluster, \
+         and run `kunci cluster form`; if you have restored a cluster, stop the old nodes for good"
+    );
+    Failure::new(Exit::Refused, text)
 }

@@ -59,7 +59,8 @@ impl Beginning<'_> {
         let replica = if let Some(invited) = invited {
             join(self.config, self.peers, invited).await?
         } else if Replica::has_identity(&data) {
-            let forms_by_itself = self.config.forms_by_itself;
+            let (forms_by_itself, may_be_missed) =
+                (self.config.forms_by_itself, self.founding.may_be_missed(&self.config));
             let replica = Replica::open(self.config, self.peers).await.map_err(|why| why.to_string())?;
             let (directory, cluster) = (data.display(), replica.cluster_id());
             info!("data directory {directory}: node {} of cluster {cluster}", replica.node_id());
@@ -69,9 +70,7 @@ impl Beginning<'_> {
                      cluster when its data directory is empty"
                 );
             }
-            if self.founding == Founding::UnlessMissed
-                && let Some(call) = missed::at_start(stray_calls, &replica, within).await
-            {
+            if may_be_missed && let Some(call) = missed::at_start(stray_calls, &replica, within).await {
                 return Err(missed::two_clusters(call, &replica, &data));
             }
             replica

@@ -36,7 +36,7 @@ pub struct NodeInputs {
 pub enum Founding {
     /// It forms a cluster of its own. No other node can know its peer address.
     AtOnce,
-    /// It forms a cluster of its own, and ends that one if another cluster calls it as a member.
+    /// It forms a cluster of its own, unless another cluster calls it as a member.
     UnlessMissed,
     /// It waits to be given a cluster, because another cluster calls it as a member.
     WhenAskedSinceMissed(StrayCall),
@@ -50,6 +50,11 @@ impl Founding {
     /// Whether an empty node forms a cluster without being asked.
     pub(super) fn is_by_itself(self) -> bool {
         matches!(self, Self::AtOnce | Self::UnlessMissed)
+    }
+
+    /// Whether another quorum cluster may count this node's peer address as a member's.
+    pub(super) fn may_be_missed(self, config: &ReplicaConfig) -> bool {
+        self != Self::AtOnce && config.replication.peers().is_none()
     }
 
     /// Whether a node with this data directory must wait until it is given a cluster.

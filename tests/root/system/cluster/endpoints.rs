@@ -139,7 +139,7 @@ fn a_lost_node_of_a_priority_cluster_comes_back_as_doctor_advises() {
 }
 
 #[test]
-fn a_first_endpoint_that_has_formed_a_cluster_of_its_own_is_reported_and_taken_back() {
+fn a_member_that_was_asked_to_form_a_cluster_while_the_others_hung_ends_and_is_taken_back() {
     let mut nodes = serving();
     nodes.pause(0);
     nodes.pause(1);
@@ -147,17 +147,29 @@ fn a_first_endpoint_that_has_formed_a_cluster_of_its_own_is_reported_and_taken_b
     nodes.done_at(2, "cluster init --open");
     [0, 1].iter().for_each(|index| nodes.node(*index).signal("CONT"));
 
-    for words in ["cluster status", "doctor"] {
-        let ran =
-            until_seen(words, || ask(&nodes, &[2, 0, 1], words), |ran| ran.stderr.contains("two clusters"));
-        assert_eq!(ran.code, Some(1), "{ran:?}");
-        has(&ran.stderr, "an empty directory and --wait-for-cluster");
-    }
+    assert_eq!(nodes.node_mut(2).wait().code(), Some(70));
+    has(&nodes.log(2), "two clusters would grant the same lock");
+    assert!(!nodes.launch(2, &["--wait-for-cluster"]).wait().success(), "the wrong directory serves nobody");
 
-    nodes.empty(2);
+    std::fs::remove_dir_all(nodes.data(2)).unwrap();
+    nodes.start_node(2);
     let repair = "cluster repair --after 0s";
     until_seen(repair, || ask(&nodes, &[2, 0, 1], repair), |ran| ran.code == Some(0));
     until_seen("doctor", || ask(&nodes, &[2, 0, 1], "doctor"), |ran| ran.stdout.contains("looked at 3"));
+}
+
+#[test]
+fn endpoints_of_separate_clusters_are_reported() {
+    let mut nodes = Cluster::of(2).stopped();
+    for index in [0, 1] {
+        nodes.launch(index, &[]).until_ready();
+    }
+
+    for words in ["cluster status", "doctor"] {
+        let ran = ask(&nodes, &[0, 1], words);
+        assert_eq!(ran.code, Some(1), "{ran:?}");
+        has(&ran.stderr, "the endpoints belong to two clusters");
+    }
 }
 
 /// Kills a node, and starts it with an empty directory and default settings.

@@ -49,7 +49,11 @@ pub(super) async fn run(args: &FormArgs, output: &Output) -> Result<Exit, Failur
     output.answer(&cluster.without_own_state(), |cluster| {
         let id = cluster.cluster_id.as_deref().unwrap_or_default();
         let voting = if cluster.is_best_effort() { "" } else { " as voters" };
-        format!("cluster {id} has all these nodes{voting}, and {} members", cluster.nodes.len())
+        let members = cluster.nodes.len();
+        format!(
+            "cluster {id} has all these nodes{voting}, and {members} member{}",
+            if members == 1 { "" } else { "s" }
+        )
     })?;
     Ok(Exit::Done)
 }
