@@ -19,8 +19,8 @@ holders remain. Waiters keep their places until their waits time out. An acquire
 is refused with your reason. To change the duration or the reason, run the command again. You need
 the right `force` for all resources that you close.
 
-A closure also stops the locks and semaphores of Redis, etcd and ZooKeeper clients. A closed Redis
-number can't be counted up or down, so a release that is only an INCR or a DECR must be repeated later.
+A closure also stops the locks of Redis, etcd and ZooKeeper clients, and the semaphores of their usual
+libraries. If you have built a semaphore from Redis commands, read docs/redis.md first.
 
   kunci close orders/ --prefix --for 2h --reason migration   block new grants for two hours
   kunci closures                                             list what is closed
