@@ -65,6 +65,14 @@ func (c *cell) newLock(p *plan, leaseID string, token, epoch uint64) *Lock {
 	return l
 }
 
+// narrowedTo gives a new lock the members that its grant names, if it is of a pool.
+func (l *Lock) narrowedTo(members []string) *Lock {
+	if len(members) > 0 {
+		l.resource, l.also = members[0], members[1:]
+	}
+	return l
+}
+
 // hold has the lock renewed from now on. Its context gets the values of ctx.
 func (l *Lock) hold(ctx context.Context, grant renewer.Renewed) {
 	l.values = ctx

@@ -161,5 +161,9 @@ func leavesNothing(answer *wire.Answer) bool {
 }
 
 func releaseOf(grant *wire.Answer, s *session) *wire.Request {
-	return &wire.Request{Op: wire.Release, Key: grant.Key, LeaseID: grant.LeaseID, Session: s.name()}
+	key := grant.Key
+	if len(grant.Members) > 0 {
+		key = grant.Members[0]
+	}
+	return &wire.Request{Op: wire.Release, Key: key, LeaseID: grant.LeaseID, Session: s.name()}
 }

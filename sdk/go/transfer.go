@@ -153,7 +153,7 @@ func (c *Client) lockOf(lease Transferred) (*Lock, *Error) {
 	if !wire.IsLease(string(lease.LeaseID), lease.GrantToken, lease.Token) {
 		return nil, invalid(errors.New("the lease id or a token is malformed: pass on all that Transfer returned, unchanged"))
 	}
-	resources, err := inOrder(lease.Resources)
+	resources, err := inOrder(lease.Resources, poolMax)
 	if err != nil {
 		return nil, err
 	}

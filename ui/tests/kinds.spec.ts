@@ -37,6 +37,18 @@ test("lists show modes and how many hold, and a lock shows each holder and what 
   native.close();
 });
 
+test("a free member of a pool shows who waits for it, and why", async ({ page, cluster }) => {
+  for (const held of ["pool/a", "pool/b"]) await cluster.acquire(held, "tester");
+  const native = await Native.open(cluster);
+  await native.queue("pool/a", 1, () => "trainer", "any=2 also=pool/b,pool/c");
+
+  await page.goto(`${cluster.url(0)}/#/locks?prefix=pool/`);
+  await page.getByRole("link", { name: "pool/c" }).click();
+
+  await expect(rowsOf(page, "Waiters").locator("> :nth-child(3)")).toHaveText(["any 2 of 3, 1 free for it"]);
+  native.close();
+});
+
 test("force release ends the lease of one reader, and the others stay", async ({ page, cluster }) => {
   const read = (owner: string) => cluster.acquire("readers", owner, { mode: "shared" });
   await read("reader-1");

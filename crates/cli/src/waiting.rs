@@ -117,7 +117,7 @@ impl<'a> Queueing<'a> {
 
     /// Warns of a name that is the path of a lock that a ZooKeeper client holds. That lock is another resource.
     async fn report_znodes(&mut self) {
-        for name in self.locks.resources().iter().map(ResourceName::as_str) {
+        for name in self.locks.resources().iter().take(LockSet::RESOURCES_MAX).map(ResourceName::as_str) {
             if let Some((note, Ok(path))) =
                 names::note_on_path(name).map(|note| (note, ResourceName::parse(&name[1..])))
                 && let Some(ListedBody { holder: Some(holder), .. }) = self.status(&path).await
@@ -167,8 +167,7 @@ impl<'a> Queueing<'a> {
 
     async fn talk(&mut self) -> Infallible {
         let (mut pause, mut said) = (SAID_AFTER, None);
-        let resources: Vec<_> = self.locks.resources().iter().map(|name| quoted(name.as_str())).collect();
-        let resources = resources.join(", ");
+        let resources = names::asked(self.locks);
         let limit = match self.wait {
             WaitArguments::NoLimit if self.schedule.is_some() => "; standing by until the job is done",
             WaitArguments::NoLimit => "; the wait has no limit, --wait sets one",
@@ -208,7 +207,7 @@ impl<'a> Queueing<'a> {
 
     /// Finds the first resource that isn't free, and returns the text for it; `None` if an answer fails or all are free.
     async fn look(&mut self) -> Option<(WaitCause, String, OwnRequest)> {
-        let mut behind_others = None;
+        let (mut behind_others, mut spare) = (None, self.spare_members());
         for resource in self.locks.resources() {
             let status = self.status(resource).await?;
             let subject = if self.locks.is_several() {
@@ -218,17 +217,27 @@ impl<'a> Queueing<'a> {
                 String::new()
             };
             if let Some(closure) = &status.closure {
-                return Some((WaitCause::Closure, kinds::closure(closure), OwnRequest::NotGranted));
+                // A pool with enough open members is busy, and not closed.
+                let Some(left) = spare.checked_sub(1) else {
+                    return Some((WaitCause::Closure, kinds::closure(closure), OwnRequest::NotGranted));
+                };
+                spare = left;
+                continue;
             }
             if let Some((cause, words)) = self.holding(resource, &status) {
                 return Some((cause, format!("{subject}{words}"), self.own_request(&status)));
             }
-            if status.queue_length > 1 {
+            if status.queue_length > u64::from(!self.locks.is_of_pool()) {
                 let words = format!("{subject}free, but kept for an earlier request for several locks");
                 behind_others.get_or_insert((WaitCause::WaitersAhead, words, OwnRequest::NotGranted));
             }
         }
         behind_others
+    }
+
+    /// How many of its resources the request can do without.
+    fn spare_members(&self) -> usize {
+        self.locks.resources().len() - self.locks.count()
     }
 
     fn own_request(&self, status: &ListedBody) -> OwnRequest {
@@ -273,7 +282,11 @@ impl<'a> Queueing<'a> {
         let since = status.held_ms.map(|ms| format!(", for {} so far", human(ms))).unwrap_or_default();
         // A request for permits doesn't wait for itself: any other holder may free the permits that it needs.
         let wants_more_permits = status.permits_of.is_some() && self.locks.mode().permits().is_some();
-        let own = if is_own(resource, status) && !wants_more_permits {
+        let held_around = self.locks.resources().iter().filter(|name| epoch_around(name.as_str()).is_some());
+        let own = if is_own(resource, status)
+            && !wants_more_permits
+            && held_around.count() > self.spare_members()
+        {
             ": this command runs under that very lock, so it waits for itself; leave the inner `kunci` out"
         } else {
             ""

@@ -90,7 +90,7 @@ impl Client {
 
     /// Prepares one request for exclusive locks on 1 to 16 different resources, in any order. They are granted, renewed,
     /// lost and released together, as one [`HeldLock`](crate::HeldLock). Over the native protocol the names must fit
-    /// into one line of 4,096 bytes.
+    /// into one line of 4,096 bytes. For any few of a longer list, see [`LockRequest::any`].
     ///
     /// Such requests never deadlock with each other. But while one waits, it holds up the queues in which it is first, so
     /// a program that holds one lock and then waits for another can deadlock with it: ask for all at once.

@@ -6,7 +6,7 @@ pub(crate) mod records;
 mod table;
 
 use core::sync::atomic::{AtomicBool, AtomicU8, Ordering};
-use kunci_types::{LockMode, Revision};
+use kunci_types::{LockMode, LockSet, ResourceName, Revision};
 
 /// A bug that can be injected into the table's own code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -158,6 +158,14 @@ pub enum Bug {
     JobStaysInMove,
     /// A forced lock passes on before the deadline of a holder that hasn't let go.
     ForcedPassesEarly,
+    /// A new request for any of a pool takes a member that is held, if nobody waits for it.
+    PoolTakesHeldMember,
+    /// The waiters that need a resource itself are served before those of its pools.
+    PlainPassesPool,
+    /// The waiters of a pool aren't served when its last member becomes free.
+    PoolMemberForgotten,
+    /// A retry of a request that has got members of a pool is granted anew.
+    PoolRetryTakesMore,
     /// The simulator changes the table or its entries itself. The table only skips its own invariants.
     InSimulator,
 }
@@ -204,4 +212,9 @@ pub(crate) fn loses_wake_up(revision: Revision, grants: usize) -> bool {
 /// Whether a request passes those that wait.
 pub(crate) fn barges(mode: LockMode) -> bool {
     is(Bug::ReaderBarges) && mode == LockMode::Shared
+}
+
+/// Whether a waiter of a pool isn't served at this member.
+pub(crate) fn passes_over_pool(member: &ResourceName, locks: &LockSet) -> bool {
+    is(Bug::PoolMemberForgotten) && locks.resources().last() == Some(member)
 }

@@ -73,6 +73,8 @@ pub mod session {
 pub mod view {
     pub use crate::records::closure::ClosureView;
     pub use crate::rules::forced::ForcedView;
-    pub use crate::rules::status::{HeldView, ListedResource, ResourceStatus, WITHOUT_END_MS, WaiterView};
+    pub use crate::rules::status::{
+        HeldView, ListedResource, PoolNeed, ResourceStatus, WITHOUT_END_MS, WaiterView,
+    };
     pub use crate::state::view::View;
 }

@@ -223,7 +223,7 @@ fn an_overdue_lease_expires_before_an_acquire_or_a_release_can_see_it() {
     assert!(table.is_behind());
     let replies: Vec<Reply> = applied.replies.into_iter().map(|reply| reply.value).collect();
     assert!(
-        matches!(replies[0], Reply::Acquire(AcquireReply::Granted(grant)) if grant.remaining_ms == TTL_MS)
+        matches!(&replies[0], Reply::Acquire(AcquireReply::Granted(grant)) if grant.remaining_ms == TTL_MS)
     );
     let not_holder = NotHolder::Ended(LeaseEnd::Expired);
     assert_eq!(replies[1], Reply::Release(ReleaseReply::NotHolder(not_holder)));
@@ -399,7 +399,7 @@ fn no_command_meets_one_of_several_holders_past_its_end() {
     for locks in [name(0).into(), shared(0), several] {
         let found = reply(&mut read_by_ten(), TTL_MS, acquire(100, locks, Wait::Try));
         assert!(
-            matches!(found, Reply::Acquire(AcquireReply::Granted(grant)) if grant.fence_epoch == grant.token),
+            matches!(&found, Reply::Acquire(AcquireReply::Granted(grant)) if grant.fence_epoch == grant.token),
             "{found:?}"
         );
     }

@@ -82,7 +82,7 @@ async fn release(replica: &Replica, grant: Grant) -> ReleaseReply {
 async fn what_was_acknowledged_is_there_after_a_restart() {
     let (replica, data) = start().await;
     let first = granted(&replica, acquire("a", Wait::Try)).await;
-    assert_eq!(release(&replica, first).await, ReleaseReply::Released(Repeated::No));
+    assert_eq!(release(&replica, first.clone()).await, ReleaseReply::Released(Repeated::No));
     let second = granted(&replica, acquire("b", Wait::Try)).await;
     replica.stop().await;
     drop(replica);
@@ -90,8 +90,8 @@ async fn what_was_acknowledged_is_there_after_a_restart() {
     let replica = replica::serving(data.path()).await;
     let status = replica.read(|table| table.status(&name("r"))).await.unwrap().value;
     assert_eq!(status.holder.unwrap().token, second.token);
-    assert_eq!(release(&replica, first).await, ReleaseReply::Released(Repeated::Yes));
-    assert_eq!(release(&replica, second).await, ReleaseReply::Released(Repeated::No));
+    assert_eq!(release(&replica, first.clone()).await, ReleaseReply::Released(Repeated::Yes));
+    assert_eq!(release(&replica, second.clone()).await, ReleaseReply::Released(Repeated::No));
     let third = granted(&replica, acquire("c", Wait::Try)).await;
     assert!(third.token > second.token && second.token > first.token);
     replica.stop().await;
@@ -126,7 +126,7 @@ async fn a_release_hands_over_to_the_waiting_call() {
     let mut held = granted(&replica, acquire("first", Wait::Try)).await;
     for round in 0..50 {
         let waiter = decided(&replica, acquire(&format!("w{round}"), Wait::UpToMs(60_000))).await;
-        assert_eq!(release(&replica, held).await, ReleaseReply::Released(Repeated::No));
+        assert_eq!(release(&replica, held.clone()).await, ReleaseReply::Released(Repeated::No));
         let AcquireReply::Granted(grant) = final_reply(waiter).await else { panic!("not granted") };
         assert!(grant.token > held.token);
         held = grant;
@@ -250,7 +250,7 @@ async fn events_are_watched_in_order_of_revision() {
     let (replica, _data) = start().await;
     let mut watch = replica.watch(None).unwrap();
     let held = granted(&replica, acquire("a", Wait::Try)).await;
-    release(&replica, held).await;
+    release(&replica, held.clone()).await;
     let first = watch.next().await.unwrap().unwrap();
     let second = watch.next().await.unwrap().unwrap();
     assert_eq!(first.revision, held.token.revision());

@@ -9,7 +9,7 @@ use crate::journal::NotedRequest;
 use crate::locked;
 use crate::proxy::FaultProxy;
 use kunci_api::wire::native::{
-    Answer, At, BadLine, ClientLine, LINE_BYTES_MAX, Op, Request, ServerLine, SessionAnswer, SessionOp,
+    Answer, At, BadLine, ClientLine, GRANT_LINE_BYTES_MAX, Op, Request, ServerLine, SessionAnswer, SessionOp,
 };
 use kunci_api::wire::{Code, Problem, SessionRequest};
 use open_requests::{Asked, Echo, OpenRequests};
@@ -213,7 +213,7 @@ impl LineRelay<'_> {
 
 /// Appends the rest of a line with its end, or the next part of a line that is too long. Safe to drop while it waits.
 async fn read_line(from: &mut (impl AsyncBufRead + Unpin), line: &mut Vec<u8>) -> io::Result<usize> {
-    from.take((LINE_BYTES_MAX + "\r\n".len()) as u64).read_until(b'\n', line).await
+    from.take((GRANT_LINE_BYTES_MAX + "\r\n".len()) as u64).read_until(b'\n', line).await
 }
 
 fn lock_op(op: Op) -> Option<LockOp> {

@@ -34,6 +34,8 @@ pub enum ScheduleError {
     NotExclusive,
     /// The lock has this many resources. Jobs that shared one of them would pass for each other.
     Resources(usize),
+    /// The lock is any of a pool.
+    Pool,
 }
 
 impl Schedule {
@@ -71,6 +73,7 @@ impl Schedule {
         };
         match locks.resources().len() {
             _ if !locks.mode().is_exclusive() => Err(ScheduleError::NotExclusive),
+            _ if locks.is_of_pool() => Err(ScheduleError::Pool),
             1 => Ok(Some(schedule)),
             found => Err(ScheduleError::Resources(found)),
         }
@@ -105,6 +108,9 @@ impl fmt::Display for ScheduleError {
             Self::Both => {
                 f.write_str("a job has a period and a time for which it stays done: give only the period")
             }
+            Self::Pool => f.write_str(
+                "a job can't be any of a pool: give the job one name, and take the pool's lock inside it",
+            ),
             Self::NoPeriod => f.write_str("a job's period is 0: give the time from one start to the next"),
             Self::NoTime => f.write_str(
                 "a job that stays done for no time would run on every machine: give its period instead",

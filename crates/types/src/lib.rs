@@ -39,7 +39,7 @@ pub use host::{host_of, is_this_machine};
 pub use ids::{Attempt, Caller, ClosureId, LeaseId, Owner, Reason, RequestId};
 pub use job::{Schedule, ScheduleError};
 pub use key::{KeyValue, SessionId, ValueForm};
-pub use lock_set::{InvalidLockSet, LockSet};
+pub use lock_set::{InvalidLockSet, LockSet, Pool};
 pub use mode::{InvalidPermits, LockMode, Permits};
 pub use name::{InvalidText, Metadata, Namespace, ResourceName};
 pub use origin::{ClientAddress, ClientNetwork, Origin, WallTime};

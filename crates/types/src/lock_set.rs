@@ -1,10 +1,12 @@
-//! What one request locks: one resource in any mode, or several resources exclusively.
+//! What one request locks: one resource in any mode, or exclusively several resources, or any few of a pool.
 
 use crate::mode::LockMode;
 use crate::name::ResourceName;
 use crate::visible::Quoted;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::cmp::Ordering;
+use twox_hash::XxHash3_64;
 
 /// The resources of one request or lease, and their mode. Several resources can only be locked exclusively.
 ///
@@ -22,6 +24,18 @@ enum LockSetShape {
     One(ResourceName, LockMode),
     /// At least two, sorted, and none twice.
     Several(Arc<[ResourceName]>),
+    /// So many of these.
+    Any(Pool, u16),
+    /// The members of a pool that a lease has got: at least one, sorted, and none twice.
+    Chosen(Arc<[ResourceName]>),
+}
+
+/// The list of a request that needs only some of its resources. Pools are compared quickly, in an order without a meaning.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Pool {
+    digest: u64,
+    /// At least one, sorted, and none twice.
+    members: Arc<[ResourceName]>,
 }
 
 /// Why resources can't be locked in one request.
@@ -32,6 +46,28 @@ pub enum InvalidLockSet {
     Count {
         /// How many were given.
         count: usize,
+    },
+    /// A pool has no resource, or too many.
+    #[error("the pool has {count} resources: expected 1 to {}", LockSet::POOL_MAX)]
+    PoolSize {
+        /// How many were given.
+        count: usize,
+    },
+    /// The request asks for none of a pool, or for more than it has.
+    #[error("the request asks for any {any} of {count}: expected 1 to {count}")]
+    Any {
+        /// How many it asks for.
+        any: u64,
+        /// How many resources it names.
+        count: usize,
+    },
+    /// Some of a pool in another mode than exclusive.
+    #[error(
+        "any of a pool can't be locked as {mode}: each member has one holder, so leave out one of the two"
+    )]
+    PoolMode {
+        /// The mode that was asked for.
+        mode: LockMode,
     },
     /// The same resource twice.
     #[error("the request names {} twice: name each resource once", Quoted(resource.as_str()))]
@@ -48,8 +84,10 @@ pub enum InvalidLockSet {
 }
 
 impl LockSet {
-    /// The most resources of one request.
+    /// The most resources of a request that needs them all.
     pub const RESOURCES_MAX: usize = 16;
+    /// The most resources of a pool.
+    pub const POOL_MAX: usize = 256;
 
     /// One resource.
     pub const fn one(resource: ResourceName, mode: LockMode) -> Self {
@@ -82,11 +120,51 @@ impl LockSet {
         if !mode.is_exclusive() {
             return Err(InvalidLockSet::Mode { mode });
         }
-        resources.sort_unstable();
-        match resources.windows(2).find(|pair| pair[0] == pair[1]) {
-            Some(pair) => Err(InvalidLockSet::Twice { resource: pair[0].clone() }),
-            None => Ok(Self(LockSetShape::Several(resources.into()))),
+        sorted(resources).map(|resources| Self(LockSetShape::Several(resources)))
+    }
+
+    /// Exclusive locks on any `count` of 1 to [`LockSet::POOL_MAX`] different resources, given in any order.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidLockSet::PoolSize`] if there are none or too many, [`InvalidLockSet::Any`] if the count is 0 or above their
+    /// number, and [`InvalidLockSet::Twice`] if one is named twice.
+    pub fn any(resources: Vec<ResourceName>, count: u64) -> Result<Self, InvalidLockSet> {
+        let members = members(resources)?;
+        let count = u16::try_from(count)
+            .ok()
+            .filter(|count| (1..=members.len()).contains(&usize::from(*count)))
+            .ok_or(InvalidLockSet::Any { any: count, count: members.len() })?;
+        let digest = members
+            .iter()
+            .fold(0, |seed, name| XxHash3_64::oneshot_with_seed(seed, name.as_str().as_bytes()));
+        Ok(Self(LockSetShape::Any(Pool { digest, members }, count)))
+    }
+
+    /// [`LockSet::any`] if there is a count, and otherwise [`LockSet::new`].
+    ///
+    /// # Errors
+    ///
+    /// As those. Also [`InvalidLockSet::PoolMode`] if there is a count and the mode isn't exclusive.
+    pub fn asked(
+        resources: Vec<ResourceName>,
+        mode: LockMode,
+        any: Option<u64>,
+    ) -> Result<Self, InvalidLockSet> {
+        match any {
+            None => Self::new(resources, mode),
+            Some(_) if !mode.is_exclusive() => Err(InvalidLockSet::PoolMode { mode }),
+            Some(count) => Self::any(resources, count),
         }
+    }
+
+    /// The members of a pool that a lease has got.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidLockSet::PoolSize`] if there are none or too many, and [`InvalidLockSet::Twice`] if one is named twice.
+    pub fn chosen(resources: Vec<ResourceName>) -> Result<Self, InvalidLockSet> {
+        members(resources).map(|members| Self(LockSetShape::Chosen(members)))
     }
 
     /// The resources in order of name; at least one.
@@ -94,7 +172,43 @@ impl LockSet {
     pub fn resources(&self) -> &[ResourceName] {
         match &self.0 {
             LockSetShape::One(resource, _) => core::slice::from_ref(resource),
-            LockSetShape::Several(resources) => resources,
+            LockSetShape::Several(resources)
+            | LockSetShape::Chosen(resources)
+            | LockSetShape::Any(Pool { members: resources, .. }, _) => resources,
+        }
+    }
+
+    /// How many of the resources a lease holds.
+    #[inline]
+    pub fn count(&self) -> usize {
+        if let LockSetShape::Any(_, count) = self.0 { count.into() } else { self.resources().len() }
+    }
+
+    /// The list of a request for any of its resources.
+    #[inline]
+    pub const fn pool(&self) -> Option<&Pool> {
+        if let LockSetShape::Any(pool, _) = &self.0 { Some(pool) } else { None }
+    }
+
+    /// The resources of a lease that has got them from a pool.
+    #[inline]
+    pub const fn chosen_members(&self) -> Option<&Arc<[ResourceName]>> {
+        if let LockSetShape::Chosen(members) = &self.0 { Some(members) } else { None }
+    }
+
+    /// Whether it is a pool, or was chosen from one.
+    pub const fn is_of_pool(&self) -> bool {
+        matches!(self.0, LockSetShape::Any(..) | LockSetShape::Chosen(_))
+    }
+
+    /// Whether `other` is this request, or a lease that it can get.
+    pub fn allows(&self, other: &Self) -> bool {
+        match (self.pool(), other.chosen_members()) {
+            (Some(pool), Some(chosen)) => {
+                chosen.len() == self.count()
+                    && chosen.iter().all(|name| pool.members.binary_search(name).is_ok())
+            }
+            _ => self == other,
         }
     }
 
@@ -105,8 +219,8 @@ impl LockSet {
     }
 
     /// Whether there is more than one resource.
-    pub const fn is_several(&self) -> bool {
-        matches!(self.0, LockSetShape::Several(_))
+    pub fn is_several(&self) -> bool {
+        self.resources().len() > 1
     }
 
     /// The mode of all of them.
@@ -114,8 +228,53 @@ impl LockSet {
     pub const fn mode(&self) -> LockMode {
         match self.0 {
             LockSetShape::One(_, mode) => mode,
-            LockSetShape::Several(_) => LockMode::Exclusive,
+            LockSetShape::Several(_) | LockSetShape::Any(..) | LockSetShape::Chosen(_) => LockMode::Exclusive,
         }
+    }
+}
+
+fn members(resources: Vec<ResourceName>) -> Result<Arc<[ResourceName]>, InvalidLockSet> {
+    match resources.len() {
+        1..=LockSet::POOL_MAX => sorted(resources),
+        count => Err(InvalidLockSet::PoolSize { count }),
+    }
+}
+
+fn sorted(mut resources: Vec<ResourceName>) -> Result<Arc<[ResourceName]>, InvalidLockSet> {
+    // The lists of the log are in order, and need only this one pass.
+    if !resources.is_sorted_by(|a, b| a < b) {
+        resources.sort();
+        if let Some(pair) = resources.windows(2).find(|pair| pair[0] == pair[1]) {
+            return Err(InvalidLockSet::Twice { resource: pair[0].clone() });
+        }
+    }
+    Ok(resources.into())
+}
+
+impl Pool {
+    /// The resources in order of name.
+    pub fn members(&self) -> &[ResourceName] {
+        &self.members
+    }
+
+    /// A hash of the members. It is stored, so it must be the same in every release.
+    pub const fn digest(&self) -> u64 {
+        self.digest
+    }
+}
+
+impl Ord for Pool {
+    fn cmp(&self, other: &Self) -> Ordering {
+        if Arc::ptr_eq(&self.members, &other.members) {
+            return Ordering::Equal;
+        }
+        self.digest.cmp(&other.digest).then_with(|| self.members.cmp(&other.members))
+    }
+}
+
+impl PartialOrd for Pool {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 
@@ -149,5 +308,27 @@ mod tests {
         assert_eq!(LockSet::several(names([1, 2, 1])), Err(InvalidLockSet::Twice { resource }));
         let mode = LockMode::Shared;
         assert_eq!(LockSet::new(names([1, 2]), mode), Err(InvalidLockSet::Mode { mode }));
+    }
+
+    #[test]
+    fn a_pool_has_1_to_256_distinct_names_and_a_count_within_their_number() {
+        assert_eq!(LockSet::any(names(0..=255), 256).map(|locks| locks.count()), Ok(256));
+        let too_many = [names(0..=255), alloc::vec![ResourceName::from_log("x")]].concat();
+        assert_eq!(LockSet::any(too_many, 1), Err(InvalidLockSet::PoolSize { count: 257 }));
+        for any in [0, 3, 65_537] {
+            assert_eq!(LockSet::any(names([1, 2]), any), Err(InvalidLockSet::Any { any, count: 2 }));
+        }
+        let (resource, mode) = (ResourceName::from_log("r1"), LockMode::Shared);
+        assert_eq!(LockSet::any(names([1, 1]), 1), Err(InvalidLockSet::Twice { resource }));
+        assert_eq!(LockSet::asked(names([1]), mode, Some(1)), Err(InvalidLockSet::PoolMode { mode }));
+    }
+
+    #[test]
+    fn a_pool_allows_a_lease_of_its_count_of_its_members() {
+        let pool = LockSet::any(names([3, 1, 2]), 2).unwrap();
+        let allows = |numbers: &[u8]| pool.allows(&LockSet::chosen(names(numbers.to_vec())).unwrap());
+
+        assert!(allows(&[3, 1]) && pool.allows(&LockSet::any(names([1, 2, 3]), 2).unwrap()));
+        assert!(!allows(&[1]) && !allows(&[1, 4]) && !pool.allows(&LockSet::several(names([1, 2])).unwrap()));
     }
 }

@@ -113,13 +113,13 @@ final class Driver {
     String key = command.find("key").orElse("");
     return switch (command.verb()) {
       case "connect" -> connect(command);
-      case "acquire" -> keep(request(command).acquire());
-      case "try" -> request(command).tryAcquire().map(this::keep).orElse("refused");
+      case "acquire" -> keep(key, request(command).acquire());
+      case "try" -> request(command).tryAcquire().map(lock -> keep(key, lock)).orElse("refused");
       case "all" -> all(command);
       case "begin" -> after(() -> acquires.put(key, request(command).acquireAsync()), "begun");
       case "works" -> after(() -> endings.put(key, THREADS.submit(() -> work(command))), "begun");
       case "ends" ->
-          acquires.containsKey(key) ? keep(acquires.remove(key).get()) : endings.remove(key).get();
+          acquires.containsKey(key) ? keep(key, acquires.remove(key).get()) : endings.remove(key).get();
       case "abandon" -> abandon(acquires.remove(key));
       case "release" -> release(locks.get(key), command);
       case "transfer" -> transfer(locks.get(key), command);
@@ -128,6 +128,7 @@ final class Driver {
       case "forgets" -> forget(key);
       case "blocks" -> after(() -> Thread.sleep(command.number("time")), "unblocked");
       case "state" -> word(locks.get(key).state());
+      case "resources" -> String.join(",", locks.get(key).resources());
       case "token" -> Long.toString(locks.get(key).token());
       case "grant_token" -> Long.toString(locks.get(key).grantToken());
       case "queue" -> Long.toString(locks.get(key).queueLength());
@@ -196,11 +197,18 @@ final class Driver {
   }
 
   private LockRequest request(Command command) {
-    return command.withOptions(client.lock(command.text("key")));
+    return command.withOptions(
+        command.has("pool")
+            ? client.locks(command.list("pool")).any(command.number("any"))
+            : client.lock(command.text("key")));
   }
 
   private String keep(HeldLock lock) {
-    locks.put(lock.resource(), lock);
+    return keep(lock.resource(), lock);
+  }
+
+  private String keep(String key, HeldLock lock) {
+    locks.put(key, lock);
     return "held";
   }
 

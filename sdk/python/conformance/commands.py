@@ -79,6 +79,9 @@ class Command:
     def soak_options(self, owner: str) -> dict[str, Any]:
         return self.client_options() | {"owner": owner}
 
+    def pool(self) -> tuple[list[str], int] | None:
+        return (self.text("pool").split(","), self.number("any")) if "pool" in self._raw else None
+
     def options(self) -> dict[str, Any]:
         options: dict[str, Any] = {
             name: self.seconds(name) for name in ("ttl", "wait") if name in self._raw
@@ -177,6 +180,9 @@ class BaseDriver(Generic[Lock]):
 
     def do_state(self, command: Command) -> str:
         return self.locks[command.key].state
+
+    def do_resources(self, command: Command) -> str:
+        return ",".join(self.locks[command.key].resources)
 
     def do_token(self, command: Command) -> str:
         return str(self.locks[command.key].token)

@@ -61,9 +61,16 @@ class Driver(BaseDriver[HeldLock]):
         return "connected"
 
     def do_acquire(self, command: Command) -> str:
-        return self.keep(command.key, self.client.acquire(command.key, **command.options()))
+        return self.keep(command.key, self.acquire(command, stop=None))
+
+    def acquire(self, command: Command, stop: threading.Event | None) -> HeldLock:
+        if pool := command.pool():
+            return self.client.acquire_any(*pool, stop=stop, **command.options())
+        return self.client.acquire(command.key, stop=stop, **command.options())
 
     def do_try(self, command: Command) -> str:
+        if pool := command.pool():
+            return self.keep(command.key, self.client.try_acquire_any(*pool, **command.options()))
         lock = self.client.try_acquire(command.key, **command.options())
         return self.keep(command.key, lock)
 
@@ -72,9 +79,7 @@ class Driver(BaseDriver[HeldLock]):
         return self.keep(keys[0], self.client.acquire_all(keys, **command.options()))
 
     def do_begin(self, command: Command) -> str:
-        return self.begin(
-            command, lambda stop: self.client.acquire(command.key, stop=stop, **command.options())
-        )
+        return self.begin(command, lambda stop: self.acquire(command, stop))
 
     def do_works(self, command: Command) -> str:
         entered = threading.Event()

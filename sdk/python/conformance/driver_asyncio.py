@@ -58,10 +58,18 @@ class Driver(BaseDriver[AsyncHeldLock]):
         return "connected"
 
     async def do_acquire(self, command: Command) -> str:
-        return self.keep(command.key, await self.client.acquire(command.key, **command.options()))
+        return self.keep(command.key, await self.acquire(command))
+
+    async def acquire(self, command: Command) -> AsyncHeldLock:
+        if pool := command.pool():
+            return await self.client.acquire_any(*pool, **command.options())
+        return await self.client.acquire(command.key, **command.options())
 
     async def do_try(self, command: Command) -> str:
-        lock = await self.client.try_acquire(command.key, **command.options())
+        if pool := command.pool():
+            lock = await self.client.try_acquire_any(*pool, **command.options())
+        else:
+            lock = await self.client.try_acquire(command.key, **command.options())
         return self.keep(command.key, lock)
 
     async def do_all(self, command: Command) -> str:
@@ -69,7 +77,7 @@ class Driver(BaseDriver[AsyncHeldLock]):
         return self.keep(keys[0], await self.client.acquire_all(keys, **command.options()))
 
     async def do_begin(self, command: Command) -> str:
-        return self.begin(command, self.client.acquire(command.key, **command.options()))
+        return self.begin(command, self.acquire(command))
 
     async def do_works(self, command: Command) -> str:
         entered = asyncio.Event()

@@ -28,8 +28,8 @@ def test_a_line_has_its_meaning(given: str, then: str) -> None:
             pytest.fail("unknown step")
 
 
-def test_a_line_may_have_4096_bytes_and_no_more() -> None:
-    longest = b"P P at=9.0 x=".ljust(4_096, b"x")
+def test_an_answer_may_have_68_kib_and_no_more() -> None:
+    longest = b"P P at=9.0 x=".ljust(68 << 10, b"x")
     assert meaning(longest + b"\r")["type"] == "pong"
     assert meaning(longest + b"x")["type"] == "bad"
 

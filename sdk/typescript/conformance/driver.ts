@@ -61,16 +61,18 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
     });
     return "connected";
   },
-  acquire: async (command) => keep(await client.acquire(command.key, optionsOf(command))),
+  acquire: async (command) => keep(await acquire(command, optionsOf(command)), command.key),
   async try(command) {
-    const lock = await client.tryAcquire(command.key, optionsOf(command));
-    return lock ? keep(lock) : "refused";
+    const lock = await (command.textIf("pool")
+      ? client.tryAcquireAny(command.list("pool"), command.number("any"), optionsOf(command))
+      : client.tryAcquire(command.key, optionsOf(command)));
+    return lock ? keep(lock, command.key) : "refused";
   },
   async all(command) {
     const keys = command.list("keys");
     return keep(await client.acquireAll(keys, optionsOf(command)), keys[0]);
   },
-  begin: (command) => begin(command.key, (signal) => client.acquire(command.key, { ...optionsOf(command), signal })),
+  begin: (command) => begin(command.key, (signal) => acquire(command, { ...optionsOf(command), signal })),
   works: (command) => begin(command.key, (signal) => work(command, signal)),
   ends: ({ key }) => end(key),
   abandon: ({ key }) => stop(key).then(() => "abandoned"),
@@ -110,6 +112,7 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
     return "unblocked";
   },
   state: ({ key }) => find(locks, key).state,
+  resources: ({ key }) => find(locks, key).resources.join(","),
   token: ({ key }) => String(find(locks, key).token),
   grant_token: ({ key }) => String(find(locks, key).grantToken),
   queue: ({ key }) => String(find(locks, key).queueLength),
@@ -185,6 +188,11 @@ function keep(lock: HeldLock, key = lock.resource): string {
   return "held";
 }
 
+function acquire(command: Command, options: AcquireOptions): Promise<HeldLock> {
+  if (command.textIf("pool")) return client.acquireAny(command.list("pool"), command.number("any"), options);
+  return client.acquire(command.key, options);
+}
+
 function optionsOf(command: Command): AcquireOptions {
   const [count, of] = command.textIf("permits")?.split("/") ?? [];
   return {
@@ -205,7 +213,7 @@ function begin(key: string, run: (signal: AbortSignal) => Background["answer"]):
 
 async function end(key: string): Promise<string> {
   const answer = await find(backgrounds, key).answer;
-  return typeof answer === "string" ? answer : keep(answer);
+  return typeof answer === "string" ? answer : keep(answer, key);
 }
 
 function stop(key: string): Promise<string> {

@@ -23,6 +23,7 @@ import {
   signalOf,
   specOf,
   specOfAll,
+  specOfAny,
   type TryOptions,
   type WatchOptions,
 } from "./options.js";
@@ -31,7 +32,7 @@ import type { Listing, Status } from "./status.js";
 import { keepAlive } from "./timers.js";
 import { grantOf, type Transferred } from "./transferred.js";
 import { refuseGenerator } from "./unfinished.js";
-import { checkPrefix, checkResource } from "./validate.js";
+import { checkPrefix, checkResource, POOL_MAX } from "./validate.js";
 import { Watch } from "./watch.js";
 
 /**
@@ -157,6 +158,33 @@ export class Client implements AsyncDisposable {
   }
 
   /**
+   * Waits for any `count` of 1 to 256 different resources, which are a pool. The lock's `resources` say which it has got.
+   * Requests are served in order of arrival, and a closed member is passed over.
+   *
+   * @throws {@link KunciError} as {@link acquireAll} does. The names must fit a request of 64 KiB.
+   */
+  async acquireAny(
+    resources: Iterable<string>,
+    count = 1,
+    options: Omit<AcquireOptions, keyof ModeOptions> = {},
+  ): Promise<HeldLock> {
+    return new HeldLock(await this.#acquire(specOfAny(resources, count, options, this.owner), options), "program");
+  }
+
+  /**
+   * Takes the lock of {@link acquireAny} if enough members are free, and returns `null` otherwise.
+   *
+   * @throws {@link KunciError} as {@link acquireAny} does.
+   */
+  async tryAcquireAny(
+    resources: Iterable<string>,
+    count = 1,
+    options: Omit<TryOptions, keyof ModeOptions> = {},
+  ): Promise<HeldLock | null> {
+    return this.#try(specOfAny(resources, count, options, this.owner), options);
+  }
+
+  /**
    * Renews a lease that {@link HeldLock.transfer} returned, and then returns its lock. Adopt it only once. An adoption
    * that fails releases nothing, and may be repeated.
    *
@@ -166,7 +194,7 @@ export class Client implements AsyncDisposable {
   async adopt(transferred: Transferred, options: Abortable = {}): Promise<HeldLock> {
     const signal = signalOf(options);
     const grant = grantOf(transferred);
-    const spec = specOfAll(transferred.resources, { ttlMs: transferred.ttlMs }, this.owner);
+    const spec = specOfAll(transferred.resources, { ttlMs: transferred.ttlMs }, this.owner, POOL_MAX);
     return new HeldLock(await this.#core.adopt(spec, grant, signal), "program");
   }
 

@@ -17,6 +17,8 @@ import {
   checkName,
   checkResource,
   checkResources,
+  POOL_MAX,
+  RESOURCES_MAX,
   isCursor,
   LABEL_BYTES_MAX,
 } from "./validate.js";
@@ -283,12 +285,23 @@ export function specOf(resource: string, options: AcquireOptions, clientOwner: s
 }
 
 /** @internal */
-export function specOfAll(resources: Iterable<string>, options: AcquireOptions, clientOwner: string): LockSpec {
-  const [first, ...also] = checkResources(resources);
+export function specOfAll(resources: Iterable<string>, options: AcquireOptions, clientOwner: string, most = RESOURCES_MAX): LockSpec {
+  const [first, ...also] = checkResources(resources, most);
   const spec = specOf(first, options, clientOwner);
   if (also.length === 0) return spec;
   if (spec.mode) throw invalid("several resources are locked exclusively: leave out shared and permits");
   return { ...spec, also };
+}
+
+/** @internal */
+export function specOfAny(resources: Iterable<string>, count: number, options: AcquireOptions, clientOwner: string): LockSpec {
+  const spec = specOfAll(resources, options, clientOwner, POOL_MAX);
+  const members = 1 + (spec.also?.length ?? 0);
+  if (spec.mode) throw invalid("each member of a pool has one holder: leave out shared and permits");
+  if (!Number.isInteger(count) || count < 1 || count > members) {
+    throw invalid(`the count is ${String(count)}: expected 1 to ${members}, the number of resources`);
+  }
+  return { ...spec, any: count };
 }
 
 /** @internal */

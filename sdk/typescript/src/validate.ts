@@ -5,7 +5,8 @@ import { invalid } from "./errors.js";
 export const RESOURCE_BYTES_MAX = 256;
 /** The bound of owners and request ids. */
 export const LABEL_BYTES_MAX = 128;
-const RESOURCES_MAX = 16;
+export const RESOURCES_MAX = 16;
+export const POOL_MAX = 256;
 const METADATA_BYTES_MAX = 1_024;
 
 const FAULTS = [
@@ -20,7 +21,7 @@ export function checkResource(name: string): string {
 }
 
 /** Returns the names of one request, in the order of their UTF-8 as the server has them. */
-export function checkResources(resources: Iterable<string>): [string, ...string[]] {
+export function checkResources(resources: Iterable<string>, most: number): [string, ...string[]] {
   // A string is iterable too, and would lock each of its characters.
   if (typeof resources === "string") throw invalid("the resources are one string: expected an array of names");
   if (typeof resources?.[Symbol.iterator] !== "function") {
@@ -28,8 +29,8 @@ export function checkResources(resources: Iterable<string>): [string, ...string[
   }
   const names = [...resources].map(checkResource);
   const [first, ...others] = names.sort((one, other) => Buffer.compare(Buffer.from(one), Buffer.from(other)));
-  if (first === undefined || names.length > RESOURCES_MAX) {
-    throw invalid(`found ${names.length} resources: expected 1 to ${RESOURCES_MAX}`);
+  if (first === undefined || names.length > most) {
+    throw invalid(`found ${names.length} resources: expected 1 to ${most}`);
   }
   const twice = others.find((name, index) => name === names[index]);
   if (twice) throw invalid(`found the resource ${twice} twice: name each one once`);

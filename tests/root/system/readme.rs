@@ -145,17 +145,7 @@ fn every_command_about_leaders_does_what_it_shows() {
 
 #[test]
 fn every_command_about_pools_does_what_it_shows() {
-    let (page, directory) = (include_str!("../../../docs/how-to/pool.md"), tempdir());
-    for (language, name) in [("sh", "any-phone.sh"), ("python", "any_phone.py")] {
-        let [(_, program)] = &blocks(page, language)[..] else { panic!("expected one `{language}` block") };
-        std::fs::write(directory.path().join(name), program).unwrap();
-    }
-    // Python finds a package beside the program, so the library needs no installation.
-    let library = kunci_harness::root().join("sdk/python/src/kunci_client");
-    std::os::unix::fs::symlink(library, directory.path().join("kunci_client")).unwrap();
-
-    let without_caches = "```console\n$ export PYTHONDONTWRITEBYTECODE=1\n```\n";
-    check_page_in(directory.path(), &format!("{without_caches}{page}"), 14);
+    check_page(include_str!("../../../docs/how-to/pool.md"), 5);
 }
 
 #[test]

@@ -161,21 +161,20 @@ fn comparable(events: &[Event]) -> Vec<Event> {
 /// Asserts that every read gives the same result on the table and on the reference model.
 fn stand_alike(table: &LockTable, reference: &Reference) {
     let view = table.view();
-    let (mut listed, mut holders, mut waiters) = (Vec::new(), Vec::new(), 0);
+    let (mut listed, mut holders) = (Vec::new(), Vec::new());
     for resource in (0..3).map(name) {
         let status = reference.status(&resource);
         assert_eq!(view.status(&resource), status);
         assert_eq!(view.holders(&resource, 1_000), reference.holders(&resource));
         assert_eq!(view.queue(&resource), reference.queue(&resource));
         holders.extend(reference.holders(&resource));
-        waiters += status.queue_length;
         if status.holder.is_some() || status.lock_delay_ms.is_some() || status.queue_length > 0 {
             listed.push(ListedResource { resource, status });
         }
     }
     assert_eq!(view.list("", None, 10), listed);
     assert_eq!(view.closures(), reference.closure_views().collect::<Vec<_>>());
-    assert_eq!((table.held_count(), table.waiter_count()), (holders.len() as u64, waiters));
+    assert_eq!((table.held_count(), table.waiter_count()), (holders.len() as u64, reference.waiter_count()));
     for mode in [ModeName::Exclusive, ModeName::Shared, ModeName::Permits] {
         let count = holders.iter().filter(|holder| holder.mode.name() == mode).count();
         assert_eq!(table.held_count_of(mode), count as u64);

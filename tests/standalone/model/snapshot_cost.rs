@@ -265,6 +265,23 @@ fn leases_waiters_and_delays_take_no_more_memory_than_the_policy_counts() {
     }
 }
 
+/// Each waiter is alone with its list, of which only one member is held.
+#[test]
+fn the_waiters_of_pools_take_no_more_memory_than_the_policy_counts() {
+    for (length, members) in [(1, 1), (1, 16), (1_024, 16)] {
+        let mut measured = Measured::new();
+        let acquire =
+            |number, turn, members| long_acquire(number, turn, (length, members, LockMode::Exclusive));
+        measured.step("held", 0, |number| Some(Command::Acquire(acquire(number, 0, 1))));
+        measured.step("waiting", 0, |number| {
+            let all = acquire(number, 1, members);
+            let locks = LockSet::any(all.locks.resources().to_vec(), members as u64).unwrap();
+            Some(Command::Acquire(Acquire { locks, ..all }))
+        });
+        assert_eq!(measured.table.contended_count(), u64::from(Measured::RECORDS) * members as u64);
+    }
+}
+
 /// Each job has runs of three owners, of which the second succeeds. At the end only the records of the jobs are left.
 #[test]
 fn jobs_take_no_more_memory_than_the_policy_counts() {

@@ -100,6 +100,10 @@ export interface Waiter extends Moded {
   attached: boolean;
   /** Of a request for several locks. */
   resourceCount?: number;
+  /** How many of them it needs, if they are a pool. */
+  any?: number;
+  /** How many members of that pool are free, and kept for it. */
+  ready?: number;
 }
 
 export interface QueueBody {

@@ -1,7 +1,7 @@
 // One lock: who holds it, who waits, what happened, and the way to end a lease.
 import { useState } from "preact/hooks";
 import { lockPath } from "../api/call";
-import type { ForcedHolder, HistoryBody, Holder, QueueBody, StatusBody } from "../api/types";
+import type { ForcedHolder, HistoryBody, Holder, QueueBody, StatusBody, Waiter } from "../api/types";
 import { Closed } from "../parts/closures";
 import { Details, modeWords } from "../parts/details";
 import { WaitsFor } from "../parts/end-dialog";
@@ -178,6 +178,12 @@ function OnlyHolder({ body, sentAt, grantedAt }: { body: StatusBody; sentAt: num
   );
 }
 
+function wanted(waiter: Waiter): string {
+  const { resourceCount, any, ready } = waiter;
+  if (any !== undefined) return `any ${any} of ${resourceCount ?? 1}, ${ready} free for it`;
+  return resourceCount === undefined ? modeWords(waiter) : `${resourceCount} locks at once`;
+}
+
 function Waiters({ polled }: { polled: Polled<QueueBody> }) {
   const { answer, error } = polled;
   const waiters = answer?.body.waiters ?? [];
@@ -195,7 +201,7 @@ function Waiters({ polled }: { polled: Polled<QueueBody> }) {
         return [
           waiter.position,
           <Foreign text={waiter.owner} />,
-          waiter.resourceCount === undefined ? modeWords(waiter) : `${waiter.resourceCount} locks at once`,
+          wanted(waiter),
           <Elapsed ms={waiter.waitedMs} sentAt={answer.sentAt} />,
           waiter.waitRemainingMs === WITHOUT_END_MS ? "never" : <Remaining ms={waiter.waitRemainingMs} sentAt={answer.sentAt} />,
           waiter.attached ? "connected" : <span class="warn">disconnected, so skipped</span>,

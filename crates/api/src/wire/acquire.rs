@@ -1,4 +1,4 @@
-//! The request for one lock, or for several at once. Both have the same fields.
+//! The request for one lock, or for all or any of several. Both have the same fields.
 
 use crate::wire::invalid::Invalid;
 use crate::wire::mode::{ModeFields, mode_of_fields};
@@ -43,18 +43,36 @@ pub(super) const fn schedule_field(
         ScheduleError::AttemptsWithoutPeriod | ScheduleError::Attempts(_) => attempts,
         ScheduleError::Both | ScheduleError::NoTime => at_least,
         ScheduleError::NotExclusive => mode,
-        ScheduleError::Resources(_) => resources,
+        ScheduleError::Resources(_) | ScheduleError::Pool => resources,
+    }
+}
+
+/// The field that a bad list is blamed on, of those for the mode and the resources.
+pub(super) const fn locks_field<'a>(error: &InvalidLockSet, [mode, resources]: [&'a str; 2]) -> &'a str {
+    match error {
+        InvalidLockSet::Mode { .. } => mode,
+        InvalidLockSet::Any { .. } | InvalidLockSet::PoolMode { .. } => "any",
+        InvalidLockSet::Count { .. } | InvalidLockSet::PoolSize { .. } | InvalidLockSet::Twice { .. } => {
+            resources
+        }
     }
 }
 
 // A macro, since serde can't refuse unknown fields beside a flattened struct.
 macro_rules! acquire_request {
-    ($(#[$($docs:tt)+])+ $name:ident { $($(#[$($about:tt)+])+ $names:ident)? }) => {
+    ($(#[$($docs:tt)+])+ $name:ident { $($(#[$($about:tt)+])+ $names:ident, $(#[$($about_any:tt)+])+ $any:ident)? }) => {
         $(#[$($docs)+])+
         #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
         #[serde(deny_unknown_fields, rename_all = "camelCase")]
         pub struct $name {
-            $($(#[$($about)+])+ $names: Vec<String>,)?
+            $(
+                $(#[$($about)+])+
+                $names: Vec<String>,
+                $(#[$($about_any)+])+
+                #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
+                #[schema(nullable = false)]
+                $any: Option<u64>,
+            )?
             /// The name that the client gives itself, for people to read: 1 to 128 bytes of UTF-8 in NFC.
             #[schema(min_length = 1, max_length = 128, example = "worker-7")]
             client_id: String,
@@ -162,7 +180,10 @@ macro_rules! acquire_request {
             fn from(asked: &AcquireArguments) -> Self {
                 let ModeFields { mode, permits, permits_of } = asked.locks.mode().into();
                 Self {
-                    $($names: asked.locks.resources().iter().map(ToString::to_string).collect(),)?
+                    $(
+                        $names: asked.locks.resources().iter().map(ToString::to_string).collect(),
+                        $any: asked.locks.pool().map(|_| asked.locks.count() as u64),
+                    )?
                     client_id: asked.owner.to_string(),
                     request_id: asked.request_id.as_ref().map(ToString::to_string),
                     lease_duration_ms: asked.ttl.map(Ttl::as_ms),
@@ -192,10 +213,13 @@ acquire_request! {
 }
 
 acquire_request! {
-    /// Take several resources under one lease, all or none, or queue for them.
+    /// Take all of several resources, or any few of them, under one lease, or queue for them.
     AcquireSeveralRequest {
-        /// 1 to 16 different names, not encoded, in any order. More than one can only be locked exclusively.
-        resources
+        /// 1 to 16 different names, or up to 256 with `any`, not encoded, in any order. More than one can only be locked
+        /// exclusively.
+        resources,
+        /// How many of the resources to take, from 1 to their number. The grant says which. Default: all.
+        any
     }
 }
 
@@ -221,9 +245,11 @@ impl AcquireSeveralRequest {
             ResourceName::parse(name)
                 .map_err(|cause| Invalid::Text { field: format!("resources[{number}]"), cause })
         });
-        let locks = LockSet::new(names.collect::<Result<_, _>>()?, mode).map_err(|cause| {
-            let field = if matches!(cause, InvalidLockSet::Mode { .. }) { "mode" } else { "resources" };
-            Invalid::Value { field: field.to_owned(), text: cause.to_string() }
+        let locks = LockSet::asked(names.collect::<Result<_, _>>()?, mode, self.any).map_err(|cause| {
+            Invalid::Value {
+                field: locks_field(&cause, ["mode", "resources"]).to_owned(),
+                text: cause.to_string(),
+            }
         })?;
         self.arguments(locks)
     }

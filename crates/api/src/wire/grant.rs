@@ -20,6 +20,9 @@ pub struct GrantBody {
     /// The lease's token: 1 to 2^53 − 1, larger than every token granted before. The protected resource compares it,
     /// unless there is a `fenceEpoch`.
     pub fencing_token: u64,
+    /// For a request with `any`: the resources that the lease holds, in order of name. Renew and release it by one of these.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub resources: Vec<String>,
     /// `shared` or `permits`; left out for an exclusive lock.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -29,8 +29,19 @@ pub use server_line::{CellFields, MEMBERS_MAX, OwningCell, ServerLine, SessionAn
 pub use session_op::SessionOp;
 pub use write::GrantLine;
 
-/// The most bytes of a request or response line, without its line break.
+/// The most bytes of a request or response line, without its line break, unless it lists a pool.
 pub const LINE_BYTES_MAX: usize = 4_096;
+/// The most bytes of an acquire with `any=`, which lists a pool.
+pub const POOL_LINE_BYTES_MAX: usize = 64 << 10;
+/// The most bytes of its grant, which may name all members.
+pub const GRANT_LINE_BYTES_MAX: usize = POOL_LINE_BYTES_MAX + LINE_BYTES_MAX;
+
+/// The most bytes of a request that begins with these bytes. `any=` counts only within the usual limit.
+pub fn request_bytes_max(start: &[u8]) -> usize {
+    let mut fields = start[..start.len().min(LINE_BYTES_MAX)].split(|byte| *byte == b' ');
+    let is_pool = fields.next() == Some(b"A") && fields.any(|field| field.starts_with(b"any="));
+    if is_pool { POOL_LINE_BYTES_MAX } else { LINE_BYTES_MAX }
+}
 
 /// The version of the protocol that [`Line`] and [`Answer`] speak.
 pub const VERSION: u32 = 2;

@@ -128,6 +128,10 @@ pub struct StatusBody {
     /// With `resourceCount`: the lease's other resources, without those that the caller may not read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_resources: Vec<String>,
+    /// The waiter that gets the resource next, if it waits for other resources too. So even a free resource can have a queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub next_waiter: Option<Box<WaiterBody>>,
     /// With `mode`: the current leases, oldest first, 100 at most.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holders: Vec<HolderBody>,
@@ -224,6 +228,14 @@ pub struct WaiterBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub resource_count: Option<u64>,
+    /// If those are a pool: how many of them it needs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub any: Option<u64>,
+    /// With `any`: how many of them are free, and kept for it. The others are held or closed, or an earlier waiter needs them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub ready: Option<u64>,
     /// The place in the queue, from 1.
     pub position: u64,
     /// How long it has waited, in ms.

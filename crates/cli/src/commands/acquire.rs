@@ -59,13 +59,21 @@ pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Fai
         signal = signals.next_ending() => Err(signal),
         granted = queueing.during(args.lock.retry_timeout(), granting) => Ok(granted),
     };
-    let title =
-        format!("{} {} yours", names::list(locks.resources()), if locks.is_several() { "are" } else { "is" });
     match granted {
-        Ok(Ok(grant)) => match output.needing_reader().answer(&grant, |grant| grant_card(&title, grant)) {
-            Ok(()) => Ok(Exit::Done),
-            Err(failure) => Err(give_back(&calls, locks.first().clone(), &grant, failure).await),
-        },
+        Ok(Ok(grant)) => {
+            let held = match locks.pool() {
+                Some(_) => grant.resources.clone(),
+                None => locks.resources().iter().map(ToString::to_string).collect(),
+            };
+            let title = format!("{} {} yours", held.join(", "), if held.len() > 1 { "are" } else { "is" });
+            match output.needing_reader().answer(&grant, |grant| grant_card(&title, grant)) {
+                Ok(()) => Ok(Exit::Done),
+                Err(failure) => {
+                    let resource = names::resource(held.first().map_or("", String::as_str))?;
+                    Err(give_back(&calls, resource, &grant, failure).await)
+                }
+            }
+        }
         Ok(Err(failure)) => Err(failure),
         Err(signal) => {
             // Closing cancels the request on the server, and releases the lock if it was granted before.

@@ -36,7 +36,9 @@ fn human_form(body: &QueueBody) -> String {
             or_dash(Some(waiter.wait_remaining_ms).filter(has_end).map(human)),
             if waiter.attached { "yes" } else { "no" }.to_owned(),
             or_dash(kinds::mode(waiter.mode.as_deref(), waiter.permits, waiter.permits_of)),
-            or_dash(waiter.resource_count),
+            or_dash(
+                waiter.any.and(kinds::need(waiter)).or(waiter.resource_count.map(|count| count.to_string())),
+            ),
         ]
     };
     table_with_extras(

@@ -8,9 +8,7 @@ use crate::text::kinds;
 use crate::text::names;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use kunci_api::wire::{HolderBody, ListedBody, StatusBody};
-use kunci_client::unstable::PageRequest;
-use kunci_client::unstable::wire::Calls;
+use kunci_api::wire::{HolderBody, StatusBody};
 
 /// `kunci status`.
 #[derive(Debug, Args)]
@@ -31,22 +29,7 @@ pub(crate) async fn run(args: &StatusArgs, output: &Output) -> Result<Exit, Fail
     if let Some(note) = names::note_on_path(&args.resource).filter(|_| !body.status.held) {
         output.message(&note);
     }
-    if is_held_by_etcd_queue(&calls, &body.status).await {
-        output.message(&format!(
-            "etcd clients hold this lock with keys under {resource}/, which don't exclude a native lock of the same name"
-        ));
-    }
     Ok(Exit::Done)
-}
-
-/// Whether the holder is an etcd key under the resource's name, and not of that name. `false` if the list can't be read.
-async fn is_held_by_etcd_queue(calls: &Calls, status: &ListedBody) -> bool {
-    if status.key.is_none() || !status.holder.as_ref().is_some_and(|owner| owner.starts_with("etcd:")) {
-        return false;
-    }
-    let first = PageRequest { prefix: Some(status.resource.clone()), after: None, limit: Some(1) };
-    let page = calls.list(&first).await;
-    page.is_ok_and(|page| page.locks.iter().any(|lock| lock.resource != status.resource || !lock.held))
 }
 
 fn human_form(resource: &str, body: &StatusBody) -> String {
@@ -54,7 +37,14 @@ fn human_form(resource: &str, body: &StatusBody) -> String {
         let (holder, token, left) = (quoted(&one.holder), one.fencing_token, human(one.remaining_ms));
         format!("\n\n{holder} (token {token}) is forced, and may still work: the lock passes on when it lets go, or in {left}")
     });
-    state_card(resource, body) + &forced.collect::<String>()
+    let next = body.next_waiter.as_ref().and_then(|next| {
+        Some(format!(
+            "\n\n{} is next, and waits for several resources: it needs {}",
+            quoted(&next.owner),
+            kinds::need(next)?
+        ))
+    });
+    state_card(resource, body) + &forced.chain(next).collect::<String>()
 }
 
 fn state_card(resource: &str, body: &StatusBody) -> String {

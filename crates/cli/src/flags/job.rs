@@ -45,7 +45,7 @@ impl JobArgs {
                     "a job has one holder, or every machine would run it: leave out --shared and --permits"
                         .to_owned()
                 }
-                ScheduleError::NoPeriod | ScheduleError::NoTime | ScheduleError::Resources(_) => error.to_string(),
+                ScheduleError::NoPeriod | ScheduleError::NoTime | ScheduleError::Resources(_) | ScheduleError::Pool => error.to_string(),
             })
         })
     }

@@ -7,7 +7,7 @@ use crate::text::names;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use kunci_client::{Client, LockRequest};
-use kunci_types::{LockMode, LockSet, Metadata, Owner, Permits};
+use kunci_types::{InvalidLockSet, LockMode, LockSet, Metadata, Owner, Permits, ResourceName};
 use std::time::Duration;
 
 const RETRY_TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
@@ -104,6 +104,10 @@ pub(crate) struct LockArgs {
     /// locked exclusively and all at once, with one lease and one token.
     #[arg(required = true, value_name = "RESOURCE", value_parser = NonEmptyStringValueParser::new())]
     resources: Vec<String>,
+    /// Take any COUNT of the resources, which are a pool of up to 256 then. `exec` adds their names to KUNCI_HELD, and puts
+    /// the first into KUNCI_RESOURCE. To renew or release them all, name one that you have got.
+    #[arg(long, value_name = "COUNT", conflicts_with_all = ["shared", "permits"])]
+    any: Option<u64>,
     #[command(flatten)]
     mode: ModeArgs,
     #[command(flatten)]
@@ -131,19 +135,26 @@ impl LockArgs {
         target.client_from(builder, self.retry_timeout())
     }
 
-    /// The resource that was named first.
-    pub(crate) fn first(&self) -> &str {
-        self.resources.first().map_or("", String::as_str)
+    /// Of the resources that a lease holds, the one that was named first.
+    pub(crate) fn first_of(&self, held: &[ResourceName]) -> &str {
+        let mut names = self.resources.iter().map(String::as_str);
+        names.find(|name| held.iter().any(|held| held.as_str() == *name)).unwrap_or_default()
     }
 
     /// The resources and their mode, or an error if that combination isn't allowed.
     pub(crate) fn locks(&self) -> Result<LockSet, Failure> {
         let resources = self.resources.iter().map(|name| names::resource(name)).collect::<Result<_, _>>()?;
-        LockSet::new(resources, self.mode.mode()).map_err(|invalid| Failure::usage(invalid.to_string()))
+        LockSet::asked(resources, self.mode.mode(), self.any).map_err(|invalid| match invalid {
+            InvalidLockSet::Any { any, count } => Failure::usage(format!(
+                "--any is {any}, expected 1 to {count}, the number of resources that you named"
+            )),
+            invalid => Failure::usage(invalid.to_string()),
+        })
     }
 
     /// The request for them.
     pub(crate) fn request(&self, client: &Client) -> Result<LockRequest, Failure> {
-        self.lease.add_to(client.locks(&self.resources).mode(self.mode.mode()))
+        let lock = client.locks(&self.resources).mode(self.mode.mode());
+        self.lease.add_to(self.any.into_iter().fold(lock, LockRequest::any))
     }
 }

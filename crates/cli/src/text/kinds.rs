@@ -2,7 +2,7 @@
 
 use crate::output::quoted;
 use crate::text::duration::human;
-use kunci_api::wire::{ClosureBody, EventBody, ListedBody};
+use kunci_api::wire::{ClosureBody, EventBody, ListedBody, WaiterBody};
 
 /// `shared` or `permits 2/10`; `None` for an exclusive lock.
 pub(crate) fn mode(word: Option<&str>, permits: Option<u64>, total: Option<u64>) -> Option<String> {
@@ -70,6 +70,16 @@ pub(crate) fn details(event: &EventBody) -> impl Iterator<Item = String> + use<>
 /// An event's kind with its details: `granted, shared, epoch 7`.
 pub(crate) fn happened(event: &EventBody) -> String {
     details(event).fold(event.kind.to_string(), |text, detail| format!("{text}, {detail}"))
+}
+
+/// What a waiter for several resources needs, and of a pool how many are free for it.
+pub(crate) fn need(waiter: &WaiterBody) -> Option<String> {
+    match (waiter.any.zip(waiter.ready), waiter.resource_count) {
+        (Some((any, ready)), count) => {
+            Some(format!("any {any} of {}, with {ready} free for it", count.unwrap_or(1)))
+        }
+        (None, count) => count.map(|count| format!("all {count}")),
+    }
 }
 
 #[cfg(test)]

@@ -3,7 +3,10 @@
 use crate::exit::Failure;
 use crate::output::quoted;
 use kunci_api::wire::{Invalid, Problem};
-use kunci_types::{InvalidText, ResourceName};
+use kunci_types::{InvalidText, LockSet, ResourceName};
+
+/// A message names so many members of a large pool.
+const POOL_NAMES_SHOWN: usize = 4;
 
 /// Reads a name; `field` is its field in the JSON.
 pub(crate) fn read<T>(field: &str, name: Result<T, InvalidText>) -> Result<T, Failure> {
@@ -25,9 +28,16 @@ pub(crate) fn invalid(invalid: Invalid) -> Failure {
     Failure::refusal(&Problem::from(invalid))
 }
 
-/// Resources for a message, with commas between them.
-pub(crate) fn list(resources: &[ResourceName]) -> String {
-    resources.iter().map(ResourceName::as_str).collect::<Vec<_>>().join(", ")
+/// What a request asks for, for a message.
+pub(crate) fn asked(locks: &LockSet) -> String {
+    let names: Vec<_> = locks.resources().iter().map(|name| quoted(name.as_str())).collect();
+    match (locks.pool(), names.split_at_checked(POOL_NAMES_SHOWN)) {
+        (None, _) => names.join(", "),
+        (Some(_), Some((shown, more @ [_, _, ..]))) => {
+            format!("any {} of {} and {} more", locks.count(), shown.join(", "), more.len())
+        }
+        (Some(_), _) => format!("any {} of {}", locks.count(), names.join(", ")),
+    }
 }
 
 /// A note for a name that may be meant as a path of ZooKeeper, which would be another resource.

@@ -45,9 +45,10 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
         Err(NotTaken::Refused(failure)) => return refused(args, &locks, failure, output),
     };
     let cluster = environment::of_cluster(&target, args.access_token.sharing());
-    let mut environment = environment::of_lock(cluster, lock.held(), args.lock.first());
+    let first = args.lock.first_of(lock.held().resources());
+    let mut environment = environment::of_lock(cluster, lock.held(), first);
     if let Some(existing) = options {
-        let options = fence_postgres::options(&existing, args.lock.first(), lock.held().token().get());
+        let options = fence_postgres::options(&existing, first, lock.held().token().get());
         environment.set(fence_postgres::VARIABLE, options);
     }
     let (command, signal_to, is_job) = (&args.command, args.signal_to, schedule.is_some());
@@ -63,7 +64,7 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
             Err(cannot_start(command, &error).and("the lock was given back"))
         }
         Err(ExecError::TooLate) => {
-            let resources = names::list(locks.resources());
+            let resources = names::asked(&locks);
             let text = format!(
                 "the lock on {resources} was nearly over when it was got; the command was not started"
             );
@@ -90,7 +91,7 @@ fn is_there(args: &ExecArgs) -> Result<(), Failure> {
 
 /// The exit code and the message when the lock wasn't granted.
 fn refused(args: &ExecArgs, locks: &LockSet, failure: Failure, output: &Output) -> Result<Exit, Failure> {
-    let (exit, resources) = (not_acquired(&failure), names::list(locks.resources()));
+    let (exit, resources) = (not_acquired(&failure), names::asked(locks));
     let is_skipped = if args.job.is_job() {
         failure.code == Some(Code::Done)
     } else {

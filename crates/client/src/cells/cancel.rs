@@ -3,7 +3,7 @@
 use crate::cells::{CellClient, CellRoute, ClientCells};
 use crate::error::Error;
 use crate::keeper::KeeperCommand;
-use crate::keeper::grant::LeaseNames;
+use crate::keeper::grant::{LeaseNames, chosen};
 use crate::keeper::release::{is_settled, release, repeat_in_session};
 use crate::protocol::request::Request;
 use crate::protocol::response::Decision;
@@ -65,8 +65,9 @@ async fn cancel(request: OpenRequest) {
         Ok(Decision::Granted(grant)) => match parse_lease_id(&grant.lease_id) {
             Ok(lease_id) => {
                 let session = session.filter(|_| route.cell == cell);
-                release(&route.cell.links, &LeaseNames { resource: resource.clone(), lease_id, session })
-                    .await
+                let resource =
+                    chosen(&grant).map_or_else(|| resource.clone(), |chosen| chosen.first().clone());
+                release(&route.cell.links, &LeaseNames { resource, lease_id, session }).await
             }
             Err(_) => Err(Error::unexpected_response()),
         },

@@ -30,7 +30,7 @@ impl Client {
     pub async fn adopt(&self, transferred: Transferred) -> Result<HeldLock, Error> {
         let context = self.context();
         let Transferred { resources, lease_id, grant_token, token, ttl } = transferred;
-        let locks = LockSet::several(resources).map_err(Error::invalid)?;
+        let locks = LockSet::chosen(resources).map_err(Error::invalid)?;
         let timing = Timing::new(ttl, None, context.answer_within).map_err(Error::invalid)?;
         let request = Request::Renew(Renewed {
             resource: locks.first().clone(),

@@ -23,6 +23,12 @@ pub(crate) struct GrantedLease {
 impl GrantedLease {
     pub(crate) fn read(locks: LockSet, grant: &GrantBody) -> Result<Self, Error> {
         let token = |number| FencingToken::presented(number).map_err(|_| Error::unexpected_response());
+        let locks = match locks.pool() {
+            Some(_) => {
+                chosen(grant).filter(|chosen| locks.allows(chosen)).ok_or_else(Error::unexpected_response)?
+            }
+            None => locks,
+        };
         Ok(Self {
             locks,
             lease_id: parse_lease_id(&grant.lease_id).map_err(|_| Error::unexpected_response())?,
@@ -45,6 +51,12 @@ impl GrantedLease {
             session: self.session.clone(),
         }
     }
+}
+
+/// The resources that a grant has got of a pool.
+pub(crate) fn chosen(grant: &GrantBody) -> Option<LockSet> {
+    LockSet::chosen(grant.resources.iter().map(|name| ResourceName::parse(name).ok()).collect::<Option<_>>()?)
+        .ok()
 }
 
 /// What identifies a lease in a request.

@@ -1,6 +1,6 @@
 //! Splits received bytes into lines.
 
-use kunci_api::wire::native::LINE_BYTES_MAX;
+use kunci_api::wire::native::GRANT_LINE_BYTES_MAX;
 
 /// Bytes that were read and not yet taken out as lines.
 #[derive(Debug, Default)]
@@ -35,7 +35,7 @@ impl Lines {
         }
         self.unread.drain(..start);
         self.searched = self.unread.len();
-        if self.unread.len() > LINE_BYTES_MAX { Err(TooLong.into()) } else { Ok(()) }
+        if self.unread.len() > GRANT_LINE_BYTES_MAX { Err(TooLong.into()) } else { Ok(()) }
     }
 }
 
@@ -64,7 +64,7 @@ mod tests {
     #[test]
     fn a_line_without_end_is_given_up_after_its_bound() {
         let mut lines = Lines::default();
-        assert_eq!(taken(&mut lines, &[b'x'; LINE_BYTES_MAX]), Ok(vec![]));
+        assert_eq!(taken(&mut lines, &[b'x'; GRANT_LINE_BYTES_MAX]), Ok(vec![]));
         assert_eq!(taken(&mut lines, b"x"), Err(TooLong));
     }
 }

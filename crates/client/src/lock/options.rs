@@ -35,19 +35,22 @@ pub(crate) enum AskedNames {
 }
 
 impl AskedNames {
-    fn locks(&self, mode: LockMode) -> Result<LockSet, Error> {
+    fn locks(&self, mode: LockMode, any: Option<u64>) -> Result<LockSet, Error> {
         let parse = |name: &String| ResourceName::parse(name).map_err(Error::invalid);
-        match self {
-            Self::One(name) => Ok(LockSet::one(name.clone().map_err(Error::invalid)?, mode)),
-            Self::Several(names) => {
-                LockSet::new(names.iter().map(parse).collect::<Result<_, _>>()?, mode).map_err(Error::invalid)
+        let names = match self {
+            Self::One(name) if any.is_none() => {
+                return Ok(LockSet::one(name.clone().map_err(Error::invalid)?, mode));
             }
-        }
+            Self::One(name) => vec![name.clone().map_err(Error::invalid)?],
+            Self::Several(names) => names.iter().map(parse).collect::<Result<_, _>>()?,
+        };
+        LockSet::asked(names, mode, any).map_err(Error::invalid)
     }
 }
 
 #[derive(Clone, Debug, Default)]
 struct Options {
+    any: Option<u64>,
     owner: Option<String>,
     ttl: Option<Duration>,
     renew_every: Option<Duration>,
@@ -126,6 +129,21 @@ impl LockRequest {
     /// ```
     pub fn permits(mut self, count: u64, total: u64) -> Self {
         self.mode = Permits::new(count, total).map(LockMode::Permits);
+        self
+    }
+
+    /// Takes any `count` of the resources, which are a pool of up to 256 then. [`HeldLock::resources`] says which it has got.
+    /// Requests are served in order of arrival, and a closed member is passed over.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// let two = client.locks(["gpu/0", "gpu/1", "gpu/2", "gpu/3"]).any(2).acquire().await?;
+    /// println!("training on {:?}", two.resources());
+    /// # Ok(()) }
+    /// ```
+    pub fn any(mut self, count: u64) -> Self {
+        self.options.any = Some(count);
         self
     }
 
@@ -251,7 +269,8 @@ impl LockRequest {
     }
 
     pub(crate) fn spec(&self) -> Result<LockSpec, Error> {
-        self.options.spec(&self.context, self.names.locks(self.mode.map_err(Error::invalid)?)?)
+        self.options
+            .spec(&self.context, self.names.locks(self.mode.map_err(Error::invalid)?, self.options.any)?)
     }
 
     pub(crate) fn spec_without_wait(&self) -> Result<LockSpec, Error> {

@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::protocol::http_call::{HttpCall, lock_path};
-use kunci_api::wire::native::{self, ClientLine, LINE_BYTES_MAX, Line, Tag, WaitFor};
+use kunci_api::wire::native::{self, ClientLine, LINE_BYTES_MAX, Line, POOL_LINE_BYTES_MAX, Tag, WaitFor};
 use kunci_api::wire::{
     AcquireArguments, AcquireRequest, AcquireSeveralRequest, BeginSessionRequest, CancelRequest, Cancelled,
     EndGuardedRequest, LeaseTransferRequest, OwnSessionRequest, Proof, ReleaseArguments, ReleaseRequest,
@@ -120,7 +120,8 @@ impl Request {
     pub(crate) fn fits_a_line(&self) -> bool {
         match self {
             Self::Acquire(acquire, _) => {
-                acquire.metadata.is_none() || self.line_bytes().is_some_and(|bytes| bytes <= LINE_BYTES_MAX)
+                acquire.metadata.is_none()
+                    || self.line_bytes().is_some_and(|bytes| bytes <= acquire.line_bytes_max())
             }
             Self::Renew(renewed) => matches!(renewed.proof, Proof::LeaseId(_)),
             Self::Release { .. } | Self::Transfer(_) | Self::Cancel { .. } | Self::Status { .. } => true,
@@ -138,12 +139,13 @@ impl Request {
     /// Refuses names that are too long for one line: a node would close the connection, and so fail all other
     /// requests on it.
     pub(crate) fn check_line_length(&self) -> Result<(), Error> {
-        let is_several = matches!(self, Self::Acquire(acquire, _) if acquire.locks.is_several());
-        match is_several.then(|| self.line_bytes()).flatten() {
-            None | Some(0..=LINE_BYTES_MAX) => Ok(()),
-            Some(bytes) => Err(Error::invalid(format!(
-                "the names make a request of {bytes} bytes: expected at most {LINE_BYTES_MAX}; use fewer or shorter names"
+        let Self::Acquire(acquire, _) = self else { return Ok(()) };
+        let bytes_max = acquire.line_bytes_max();
+        match acquire.locks.is_several().then(|| self.line_bytes()).flatten() {
+            Some(bytes) if bytes > bytes_max => Err(Error::invalid(format!(
+                "the names make a request of {bytes} bytes: expected at most {bytes_max}; use fewer or shorter names"
             ))),
+            Some(_) | None => Ok(()),
         }
     }
 
@@ -213,6 +215,10 @@ impl Request {
 }
 
 impl AcquireOne {
+    fn line_bytes_max(&self) -> usize {
+        if self.locks.is_of_pool() { POOL_LINE_BYTES_MAX } else { LINE_BYTES_MAX }
+    }
+
     fn call(&self, session: Option<&SessionProof>, longest_wait_ms: u64) -> HttpCall {
         let wait = match self.wait {
             WaitFor::Once => Wait::Try,
@@ -233,7 +239,7 @@ impl AcquireOne {
             Wait::Try => Duration::ZERO,
             Wait::UpToMs(ms) => Duration::from_millis(ms).min(HELD_OPEN),
         };
-        let call = if self.locks.is_several() {
+        let call = if self.locks.is_several() || self.locks.is_of_pool() {
             HttpCall::post("/acquire", &AcquireSeveralRequest::from(&asked).in_session(session))
         } else {
             HttpCall::post(

@@ -178,6 +178,7 @@ impl Table {
         let lease = self.held.get(resource)?;
         Some(Outcome::Granted(GrantBody {
             acquired: true,
+            resources: Vec::new(),
             lease_id: lease_id_text(&lease.lease_id),
             fencing_token: lease.token,
             mode: None,

@@ -34,6 +34,22 @@ impl LockTable {
         is(Bug::ClosedGrants) && self.store.waiter(request).is_some()
     }
 
+    pub(crate) fn overlooks_holder(&self, request: &RequestKey, member: &ResourceName) -> bool {
+        is(Bug::PoolTakesHeldMember)
+            && self.store.waiter(request).is_none()
+            && self.store.queue(member).is_none()
+            && self.store.holdings(member).is_some()
+    }
+
+    /// With `PoolRetryTakesMore`, ends the lease of a pool's request without a trace when that request is repeated.
+    pub(crate) fn forget_pool_lease(&mut self, request: &RequestKey) {
+        let lease = self.store.lease_of(request).filter(|lease| lease.terms.locks.is_of_pool());
+        if let Some(lease) = lease.filter(|_| is(Bug::PoolRetryTakesMore)).cloned() {
+            self.store.set_holding(&lease.terms.locks, lease.token, None);
+            self.store.set_request(request, RequestState::Forgotten);
+        }
+    }
+
     /// With `LeaseBesideKey`, silently removes the keys that would block an acquire.
     pub(crate) fn overlook_keys(&mut self, command: &Command) {
         let (true, Command::Acquire(acquire)) = (is(Bug::LeaseBesideKey), command) else { return };

@@ -99,6 +99,7 @@ impl Command {
     pub fn feature_level(&self) -> FeatureLevel {
         match self {
             Self::Acquire(Acquire { lasts: LeaseLasts::UntilReleased, .. }) => FeatureLevel::LASTING_LEASES,
+            Self::Acquire(acquire) if acquire.locks.is_of_pool() => FeatureLevel::POOLS,
             Self::Acquire(Acquire { job: Some(_), .. }) | Self::RemoveJob(_) => FeatureLevel::JOBS,
             Self::ForceRelease(ForceRelease { handover: Handover::AfterHolder, .. })
             | Self::Session(SessionCommand::Force { handover: Handover::AfterHolder, .. }) => {
@@ -195,9 +196,16 @@ impl Acquire {
             mode.permits().map_or(0, Permits::count),
             mode.permits().map_or(0, Permits::total),
         ];
-        let names = self.locks.resources().iter().map(ResourceName::as_str);
-        let of_lease =
-            RetryFingerprint::hash(numbers, names.chain(self.metadata.as_ref().map(Metadata::as_str)));
+        let metadata = self.metadata.as_ref().map(Metadata::as_str);
+        let of_lease = if let Some(pool) = self.locks.pool() {
+            let terms = RetryFingerprint::hash(numbers, metadata);
+            RetryFingerprint::hash([terms.0.get().into(), pool.digest(), self.locks.count() as u64], [])
+        } else {
+            RetryFingerprint::hash(
+                numbers,
+                self.locks.resources().iter().map(ResourceName::as_str).chain(metadata),
+            )
+        };
         self.session
             .map_or(of_lease, |claim| RetryFingerprint::hash([of_lease.0.get().into(), claim.id.get()], []))
     }

@@ -68,6 +68,8 @@ impl FeatureLevel {
     pub const LARGE_RELEASES: Self = Self(9);
     /// An acquire can be the start of a job, of which the table keeps a record.
     pub const JOBS: Self = Self(9);
+    /// An acquire can ask for any few of a list of resources.
+    pub const POOLS: Self = Self(9);
     /// The loss of a cell takes the tokens to the clock, and not ahead of it.
     pub const CELLS_AT_CLOCK: Self = Self(9);
     /// A forced release can keep the lock closed for as long as its holder may work.

@@ -18,6 +18,10 @@ impl RetryFingerprint {
         lock_delay: LockDelay,
         metadata: Option<&Metadata>,
     ) -> Self {
+        // A lease doesn't know the pool from which it has got its resources.
+        if locks.is_of_pool() {
+            return Self::hash([lock_delay.as_ms(), locks.count() as u64], metadata.map(Metadata::as_str));
+        }
         let permits = locks.mode().permits();
         let numbers = [
             lock_delay.as_ms(),

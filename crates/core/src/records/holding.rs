@@ -122,6 +122,7 @@ impl Holding {
             ttl_ms: lease.ttl.as_ms(),
             repeated,
             session: None,
+            chosen: self.terms.locks.chosen_members().cloned(),
         }
     }
 

@@ -27,7 +27,7 @@ pub(crate) struct OutcomeRecord {
     pub(crate) request: RequestDigest,
     /// The fingerprint of the request's arguments. `None` if the request was cancelled before its acquire arrived.
     pub(crate) arguments: Option<RetryFingerprint>,
-    /// The fingerprint of the resource's name. `None` for a request for several resources.
+    /// The fingerprint of the resource's name. `None` for a request for several resources, or for any of a pool.
     pub(crate) resource: Option<RetryFingerprint>,
     pub(crate) namespace: NamespaceBucket,
     pub(crate) source: Option<ClientNetwork>,
@@ -86,7 +86,8 @@ impl OutcomeRecord {
         Self {
             request: terms.request.digest(),
             arguments: Some(terms.arguments),
-            resource: (!terms.locks.is_several()).then(|| RetryFingerprint::of_resource(first)),
+            resource: (!terms.locks.is_several() && !terms.locks.is_of_pool())
+                .then(|| RetryFingerprint::of_resource(first)),
             namespace: NamespaceBucket::of(first),
             source: terms.source,
             at,

@@ -188,7 +188,7 @@ pub enum OpenReply {
 }
 
 /// The answer to a cancel.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CancelReply {
     /// No grant follows.
     Cancelled(Repeated),

@@ -5,7 +5,7 @@ use crate::records::request_key::RequestKey;
 use alloc::boxed::Box;
 use kunci_types::{
     Attempt, ClientAddress, ClientNetwork, ClusterTime, FencingToken, LeaseId, LockDelay, LockSet, Metadata,
-    Owner, Revision, SessionId, Ttl,
+    Owner, ResourceName, Revision, SessionId, Ttl,
 };
 use triomphe::Arc;
 
@@ -52,6 +52,14 @@ pub(crate) struct LeaseTerms {
     pub(crate) source: Option<ClientNetwork>,
     /// The client's address in the request's newest call. The lease counts against the limits of that address's network.
     pub(crate) address: Option<ClientAddress>,
+}
+
+impl LeaseTerms {
+    /// The resources for which it counts against the limits of leases and waiters. A pool's first members stand for those that it
+    /// will get.
+    pub(crate) fn counted_resources(&self) -> &[ResourceName] {
+        &self.locks.resources()[..self.locks.count()]
+    }
 }
 
 /// A waiter: everything that its grant will need.

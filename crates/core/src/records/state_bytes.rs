@@ -24,6 +24,8 @@ const RESOURCE_BYTES: u64 = 416;
 const JOINT_BYTES: u64 = 1_152;
 /// The extra bytes of a waiter over its lease, for each resource. It is charged for a whole queue, since it may be alone in it.
 const QUEUE_BYTES: u64 = 832;
+/// A member of a waiter's pool, with its place in the index of queues, without strings. The waiter may be alone with its list.
+const MEMBER_BYTES: u64 = 384;
 /// The place of a lease or a waiter in the index of its session.
 const IN_SESSION_BYTES: u64 = 96;
 /// A key and its places in the indexes, without texts.
@@ -48,7 +50,8 @@ pub(crate) fn of_outcomes(count: u64, networks: u64, feature_level: FeatureLevel
 pub(crate) fn of_delay(terms: &LeaseTerms) -> u64 {
     let metadata = terms.metadata.as_ref().map_or(0, |metadata| metadata.as_str().len());
     let texts = terms.request.byte_count() + terms.owner.as_str().len() + metadata;
-    let resources: u64 = terms.locks.resources().iter().map(|name| RESOURCE_BYTES + of_name(name)).sum();
+    let resources = RESOURCE_BYTES * terms.locks.count() as u64
+        + terms.locks.resources().iter().map(of_name).sum::<u64>();
     let joint = if terms.locks.mode().is_exclusive() { 0 } else { JOINT_BYTES };
     TERMS_BYTES + texts as u64 + resources + joint
 }
@@ -60,7 +63,14 @@ pub(crate) fn of_lease(terms: &LeaseTerms) -> u64 {
 
 /// A request that waits.
 pub(crate) fn of_waiter(terms: &LeaseTerms) -> u64 {
-    of_lease(terms) + QUEUE_BYTES * terms.locks.resources().len() as u64
+    let names = terms.locks.resources().len() as u64;
+    // The waiters of one pool share a queue, and another tree finds that queue.
+    of_lease(terms)
+        + if terms.locks.pool().is_some() {
+            3 * QUEUE_BYTES + MEMBER_BYTES * names
+        } else {
+            QUEUE_BYTES * names
+        }
 }
 
 /// A key. One transaction can replace it by a key of another owner and caller, so the longest possible names are counted for

@@ -84,7 +84,7 @@ impl LockTable {
         revision
     }
 
-    /// Adds one event for each resource of a request.
+    /// Adds one event for each resource of a request. A wait for a pool has only the event of its first member.
     pub(crate) fn add_events(
         &mut self,
         effects: &mut Effects,
@@ -92,7 +92,8 @@ impl LockTable {
         change: &ResourceChange,
         span: Option<Span>,
     ) {
-        for resource in terms.locks.resources() {
+        let count = if terms.locks.pool().is_some() { 1 } else { terms.locks.count() };
+        for resource in &terms.locks.resources()[..count] {
             let kind = EventKind::Resource {
                 resource: resource.clone(),
                 owner: terms.owner.clone(),

@@ -21,6 +21,7 @@ use crate::rules::grant::LeaseBeginning;
 use crate::rules::wait::WaitFailure;
 use crate::state::table::LockTable;
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 use core::ops::Bound;
 use kunci_types::{LockSet, ResourceName};
 
@@ -30,14 +31,21 @@ impl LockTable {
         // A queue instead of recursion: waits for several resources can form a chain of any length.
         let mut further = VecDeque::new();
         let mut answers = 0;
-        for resource in locks.resources() {
+        let unleased = self.unleased_members(locks);
+        let resources = unleased.as_deref().unwrap_or(locks.resources());
+        for resource in resources {
             answers += self.serve_queue(effects, resource, &mut further);
         }
         while let Some(resource) = further.pop_front() {
             answers += self.serve_queue(effects, &resource, &mut further);
         }
-        locks.resources().iter().for_each(|resource| self.check_resource(resource));
+        resources.iter().for_each(|resource| self.check_resource(resource));
         answers
+    }
+
+    /// The members of a pool in whose queues a waiter of that pool can hold somebody up.
+    fn unleased_members(&self, locks: &LockSet) -> Option<Vec<ResourceName>> {
+        Some(self.store.index().queues.unleased(locks.pool()?, 0).cloned().collect())
     }
 
     /// As [`Self::hand_off`], for the name of a deleted ephemeral znode, its parent's and its semaphore's.
@@ -61,7 +69,8 @@ impl LockTable {
     /// The first resource from a bound on that has a queue, a gate or a kept place.
     fn next_awaited(&self, from: Bound<&ResourceName>) -> Option<&ResourceName> {
         let (index, rest) = (self.store.index(), (from, Bound::Unbounded));
-        let queued = index.queues.range::<ResourceName, _>(rest).next().map(|(resource, _)| resource);
+        let queued =
+            index.queues.iter_from(from.map(ResourceName::as_str)).next().map(|(resource, _)| resource);
         let gated = index.tree.gated.range::<ResourceName, _>(rest).next().map(|(resource, _)| resource);
         let kept = index.tree.kept_places.range::<ResourceName, _>(rest).next().map(|(resource, _)| resource);
         let kept = kept.filter(|_| self.feature_level() >= FeatureLevel::ONE_LOCK_PER_NAME);
@@ -76,9 +85,7 @@ impl LockTable {
         further: &mut VecDeque<ResourceName>,
     ) -> usize {
         let mut answers = 0;
-        while let Some(waiter) =
-            self.store.queue(resource).and_then(|queue| self.next_in_turn(queue)).cloned()
-        {
+        while let Some(waiter) = self.next_in_turn(resource).cloned() {
             #[cfg(kunci_inject)]
             if crate::injected::loses_wake_up(self.head.revision, answers) {
                 break;
@@ -106,7 +113,8 @@ impl LockTable {
             assert!(waiter.until > self.now(), "a waiter for {resource} is granted after its wait is over");
             let asked = (waiter.terms.lease_id, waiter.terms.locks.mode(), waiter.terms.session);
             let job = (waiter.role == WaiterRole::Standby).then(|| waiter.terms.locks.first().clone());
-            let grant = self.begin_lease(effects, waiter.terms, beginning);
+            let unleased = self.unleased_members(&waiter.terms.locks);
+            let grant = self.begin_lease(effects, self.terms_in_turn(waiter.terms), beginning);
             if let Some(job) = job {
                 self.begin_run(&job, grant.token);
             }
@@ -114,9 +122,15 @@ impl LockTable {
                 (grant.lease_id, grant.mode, grant.session.map(|session| session.id)) == asked,
                 "a waiter for {resource} gets another lease than it asked for"
             );
+            // A waiter of a pool leaves the queues of the members that it doesn't get, which may include this one.
+            let is_got = |member: &ResourceName| {
+                grant.chosen.as_ref().is_none_or(|got| got.binary_search(member).is_ok())
+            };
+            further.extend(unleased.into_iter().flatten().filter(|member| !is_got(member)));
+            let is_taken = grant.mode.is_exclusive() && is_got(resource);
             effects.answer(attempt, AcquireReply::Granted(grant), self.head.revision);
             answers += 1;
-            if grant.mode.is_exclusive() {
+            if is_taken {
                 break;
             }
         }

@@ -15,6 +15,7 @@ use crate::records::request::RequestRecord;
 use crate::records::znode::{Znode, ZnodeClaim, parent_of};
 use crate::state::store::Queue;
 use crate::state::table::LockTable;
+use core::ops::Bound;
 use kunci_types::ResourceName;
 
 impl LockTable {
@@ -63,7 +64,7 @@ impl LockTable {
             let is_served = self.gated_in_turn(name).is_none() || self.head.pending_hand_off.is_some();
             assert!(is_served, "I3: {name} is free for a contender that still waits");
         }
-        for (resource, queue) in &self.store.index().queues {
+        for (resource, queue) in self.store.index().queues.iter_from(Bound::Unbounded) {
             self.check_queue(resource, queue);
         }
     }
@@ -106,7 +107,9 @@ impl LockTable {
         assert!(token.revision() <= self.head.revision, "I2: {resource} has token {token} of the future");
         self.check_deadline(holding);
         // I5 (S1, S5): a holding is the same on all its resources, and the request of a lease knows that it is granted.
-        for other in terms.locks.resources().iter().filter(|other| *other != resource) {
+        // Each resource is compared with the next one, so that the checks of all take linear time.
+        if let names @ [_, _, ..] = terms.locks.resources() {
+            let other = &names[names.partition_point(|name| name <= resource) % names.len()];
             assert!(
                 self.store.holding(other, *token) == Some(holding),
                 "I5: {resource} is held without {other}"
@@ -189,11 +192,11 @@ impl LockTable {
         assert!(is_known, "I4: {name} never expires");
     }
 
-    fn check_queue(&self, resource: &ResourceName, queue: &Queue) {
+    fn check_queue(&self, resource: &ResourceName, queue: Queue<'_>) {
+        let (first, head) = (queue.first(), queue.head());
         // I7: no empty queue is kept.
-        assert!(!queue.all.is_empty(), "I7: {resource} keeps an empty queue");
-        for (place, terms) in queue.attached.first_key_value().into_iter().chain(queue.all.first_key_value())
-        {
+        assert!(first.is_some(), "I7: {resource} keeps an empty queue");
+        for (place, terms) in head.into_iter().chain(first) {
             // I10 (L1): the session of a waiter hasn't ended.
             assert!(
                 terms.session.is_none_or(|id| self.is_session_open(id)),
@@ -201,13 +204,10 @@ impl LockTable {
             );
             // I6 (S6): a queued request waits, at this place.
             let waits = self.store.waiter(&terms.request).is_some_and(|waiter| waiter.place == *place);
-            assert!(
-                waits && queue.all.contains_key(place),
-                "I6: revision {place} is queued for {resource} and doesn't wait"
-            );
+            assert!(waits, "I6: revision {place} is queued for {resource} and doesn't wait");
         }
         // I3 (S6, L1): no waiter that could be granted still waits, unless serving the queues is left to the next entries.
-        let is_served = self.next_in_turn(queue).is_none() || self.head.pending_hand_off.is_some();
+        let is_served = self.next_in_turn(resource).is_none() || self.head.pending_hand_off.is_some();
         assert!(is_served, "I3: {resource} is free for a waiter that still waits");
     }
 }

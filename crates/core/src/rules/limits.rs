@@ -133,7 +133,7 @@ impl LockTable {
 
     pub(crate) fn check_room_for_waiter(&self, caller: &Caller, terms: &LeaseTerms) -> Result<(), OverLimit> {
         let (policy, usage) = (&self.head.policy, &self.store.index().usage.waiters);
-        let resources = terms.locks.resources();
+        let resources = terms.counted_resources();
         self.check_room_in_session(terms)?;
         let of_session = terms.session.map_or(0, |id| self.store.index().sessions.counts_of(id).1);
         require(
@@ -145,7 +145,12 @@ impl LockTable {
             require(used <= max, OverLimit::WaitersOfCaller { max })?;
         }
         let max = policy.waiters_per_resource_max;
-        let has_room = resources.iter().all(|resource| self.store.queue_length(resource) < max);
+        // Only the first waiter with a list has to look at the queue of each member.
+        let has_room =
+            match terms.locks.pool().map_or(0, |pool| self.store.index().queues.length_of_pool(pool)) {
+                0 => terms.locks.resources().iter().all(|resource| self.store.queue_length(resource) < max),
+                alike => alike < max,
+            };
         require(has_room, OverLimit::WaitersOfResource { max })?;
         let (of_namespace, max) = (of_namespace_with(usage, resources), policy.waiters_per_namespace_max);
         require(of_namespace <= max, OverLimit::WaitersOfNamespace { max })?;

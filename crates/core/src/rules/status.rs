@@ -5,12 +5,15 @@ use crate::records::holding::{Holding, HoldingKind, Holdings};
 use crate::records::key::ViewOf;
 use crate::records::occupants::Occupants;
 use crate::records::past::PastTime;
+use crate::records::request::{LeaseTerms, Waiter};
 use crate::rules::forced::ForcedView;
+use crate::state::store::Queue;
 use crate::state::view::View;
 use alloc::collections::{BTreeSet, BinaryHeap};
 use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 use core::iter::Peekable;
+use core::ops::Bound;
 use core::slice;
 use kunci_types::{
     CallerName, ClosureId, FencingToken, LockMode, Metadata, Origin, Owner, Reason, ResourceName,
@@ -75,6 +78,8 @@ pub struct WaiterView {
     pub mode: LockMode,
     /// How many resources it waits for, this one included.
     pub resource_count: u64,
+    /// What it needs of those, if they are a pool.
+    pub pool: Option<PoolNeed>,
     /// The place in the queue, from 1.
     pub position: u64,
     /// How long it has waited, in ms.
@@ -85,6 +90,15 @@ pub struct WaiterView {
     pub is_key: bool,
     /// Whether its call is open; a waiter without an open call is passed over.
     pub attached: bool,
+}
+
+/// What a waiter needs of a pool.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PoolNeed {
+    /// How many members.
+    pub any: u64,
+    /// How many are free and kept for it. The others are held or closed, or an earlier waiter needs them.
+    pub ready: u64,
 }
 
 /// A resource in a list.
@@ -127,20 +141,37 @@ impl View<'_> {
 
     /// The waiters of `resource`, in order of place.
     pub fn queue(&self, resource: &ResourceName) -> Vec<WaiterView> {
-        let requests = self.store.queue(resource).into_iter().flat_map(|queue| queue.all.values());
+        let requests = self.store.queue(resource).into_iter().flat_map(Queue::in_order);
         (1..)
             .zip(requests.filter_map(|terms| self.store.waiter(&terms.request)))
-            .map(|(position, waiter)| WaiterView {
-                owner: waiter.terms.owner.clone(),
-                mode: waiter.terms.locks.mode(),
-                resource_count: waiter.terms.locks.resources().len() as u64,
-                position,
-                waited_ms: PastTime(waiter.since).age_ms(self.now()),
-                wait_remaining_ms: waiter.until.ms_since(self.now()).min(WITHOUT_END_MS),
-                is_key: false,
-                attached: waiter.attempt().is_some(),
-            })
+            .map(|(position, waiter)| self.waiter_view(waiter, position))
             .collect()
+    }
+
+    /// The waiter that gets `resource` next, if it waits for others too. It is why a free resource can have a queue.
+    pub fn next_of_several(&self, resource: &ResourceName) -> Option<WaiterView> {
+        let queue = self.store.queue(resource)?;
+        let (place, terms) = queue.head().filter(|(_, terms)| terms.locks.is_several())?;
+        Some(self.waiter_view(self.store.waiter(&terms.request)?, queue.position(*place)))
+    }
+
+    fn waiter_view(&self, waiter: &Waiter, position: u64) -> WaiterView {
+        let LeaseTerms { owner, locks, request, .. } = &*waiter.terms;
+        let ready = |pool| match self.store.index().queues.head_of_pool(pool) == Some(waiter.place) {
+            true => self.members_in_turn(request, pool).count() as u64,
+            false => 0,
+        };
+        WaiterView {
+            owner: owner.clone(),
+            mode: locks.mode(),
+            resource_count: locks.resources().len() as u64,
+            pool: locks.pool().map(|pool| PoolNeed { any: locks.count() as u64, ready: ready(pool) }),
+            position,
+            waited_ms: PastTime(waiter.since).age_ms(self.now()),
+            wait_remaining_ms: waiter.until.ms_since(self.now()).min(WITHOUT_END_MS),
+            is_key: false,
+            attached: waiter.attempt().is_some(),
+        }
     }
 
     /// The resources that are held, in a delay or waited for, whose names begin with `prefix` and come after
@@ -149,8 +180,8 @@ impl View<'_> {
         // `after` need not name an existing resource, so it is used as a range bound and not looked up.
         let from = after.filter(|after| *after >= prefix).unwrap_or(prefix);
         let held = self.store.records().occupied_from(from);
-        let queues = self.store.index().queues.range(ResourceName::from_log(from)..);
-        merge(held.peekable(), queues.map(|(name, queue)| (name, queue.all.len() as u64)).peekable())
+        let queues = self.store.index().queues.iter_from(Bound::Included(from));
+        merge(held.peekable(), queues.map(|(name, queue)| (name, queue.length())).peekable())
             .skip_while(|(name, ..)| after == Some(name.as_str()))
             .take_while(|(name, ..)| name.as_str().starts_with(prefix))
             .filter(|(name, ..)| self.misplaced(name).is_none())
@@ -170,9 +201,15 @@ impl View<'_> {
     pub fn hot(&self, limit: usize) -> Vec<ListedResource> {
         // Entries can't be applied while this runs, so it keeps and compares only `limit` resources. The shortest queue is on top
         // of the heap.
-        let mut hottest: BinaryHeap<(Reverse<usize>, &ResourceName)> = BinaryHeap::new();
-        for (name, queue) in self.store.index().queues.iter().filter(|(name, _)| !self.head.is_frozen(name)) {
-            let next = (Reverse(queue.all.len()), name);
+        let mut hottest: BinaryHeap<(Reverse<u64>, &ResourceName)> = BinaryHeap::new();
+        for (name, queue) in self
+            .store
+            .index()
+            .queues
+            .iter_from(Bound::Unbounded)
+            .filter(|(name, _)| !self.head.is_frozen(name))
+        {
+            let next = (Reverse(queue.length()), name);
             if hottest.len() < limit {
                 hottest.push(next);
             } else if let Some(mut coldest) = hottest.peek_mut()

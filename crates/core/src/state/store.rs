@@ -11,6 +11,7 @@ mod index;
 mod jobs;
 mod key_index;
 mod outcome_index;
+mod queue_index;
 mod session_index;
 mod slots;
 mod tree_index;
@@ -42,8 +43,8 @@ use slots::Slots;
 use triomphe::Arc;
 use usage::Delta;
 
-pub(crate) use index::Queue;
 pub(crate) use outcome_index::OutcomeKey;
+pub(crate) use queue_index::Queue;
 
 /// Up to this number of outcomes, their index fits in the CPU caches.
 const OUTCOMES_CACHED_MAX: usize = 8_192;
@@ -94,9 +95,11 @@ impl RecordStore {
                 };
                 if !holdings.set(token, new, &mut old) {
                     self.remove_resource(slot);
+                    self.index.queues.set_leased(resource, false);
                 }
             } else if let Some(new) = new {
                 self.add_resource(resource, Occupants::Leases(Holdings::with_one(new.clone())));
+                self.index.queues.set_leased(resource, locks.mode().is_exclusive());
             }
             #[cfg(kunci_inject)]
             if crate::injected::is(crate::injected::Bug::SeveralInPart) {
@@ -185,11 +188,12 @@ impl RecordStore {
             }
             RequestState::Forgotten => (self.remove_request(request), None),
         };
+        let is_leased = |resource: &ResourceName| self.records.is_leased(resource);
         if let Some(old) = old {
-            self.index.request(&old, Delta::Out);
+            self.index.request(&old, Delta::Out, is_leased);
         }
         if let Some(slot) = slot {
-            self.index.request(self.records.requests.at(slot), Delta::In);
+            self.index.request(self.records.requests.at(slot), Delta::In, is_leased);
         }
     }
 
@@ -358,12 +362,12 @@ impl RecordStore {
         self.outcome_index.find(&self.records.outcomes, key)
     }
 
-    pub(crate) fn queue(&self, resource: &ResourceName) -> Option<&Queue> {
-        self.index.queues.get(resource)
+    pub(crate) fn queue(&self, resource: &ResourceName) -> Option<Queue<'_>> {
+        self.index.queues.get(resource.as_str())
     }
 
     pub(crate) fn queue_length(&self, resource: &ResourceName) -> u64 {
-        self.queue(resource).map_or(0, |queue| queue.all.len() as u64)
+        self.queue(resource).map_or(0, Queue::length)
     }
 }
 
@@ -374,6 +378,13 @@ impl StoredRecords {
         from: &str,
     ) -> impl Iterator<Item = (&ResourceName, &Occupants)> + use<'_> {
         self.names.iter_from(from).map(|(name, slot)| (name, &self.resources.at(*slot).1))
+    }
+
+    /// Whether a resource has an exclusive lease or delay.
+    fn is_leased(&self, resource: &ResourceName) -> bool {
+        let holdings =
+            self.names.get(resource.as_str()).and_then(|slot| self.resources.at(*slot).1.holdings());
+        holdings.is_some_and(|holdings| holdings.mode().is_exclusive())
     }
 
     /// Every waiter, in the order of their requests.
@@ -441,7 +452,9 @@ impl StoredRecords {
         self.all_sessions().for_each(|session| index.replace_session(None, Some(session)));
         self.znodes.written().for_each(|znode| index.replace_znode(None, Some(znode)));
         self.jobs_from("").for_each(|job| index.job(job, Delta::In));
-        self.requests.iter().for_each(|(_, record)| index.request(record, Delta::In));
+        self.requests
+            .iter()
+            .for_each(|(_, record)| index.request(record, Delta::In, |name| self.is_leased(name)));
         self.outcomes.iter().for_each(|outcome| index.usage.outcome(&outcome, Delta::In));
         index
     }

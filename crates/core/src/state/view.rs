@@ -107,14 +107,14 @@ impl LockTable {
         self.store.index().usage.sessions.total
     }
 
-    /// How many requests wait. A request for several resources counts once for each.
+    /// How many requests wait. A request for several resources counts once for each that it needs.
     pub fn waiter_count(&self) -> u64 {
         self.store.index().usage.waiters.total
     }
 
     /// How many resources are waited for.
     pub fn contended_count(&self) -> u64 {
-        self.store.index().queues.len() as u64
+        self.store.index().queues.count() as u64
     }
 
     /// How many requests are remembered, ended or not.

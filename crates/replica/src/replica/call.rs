@@ -121,7 +121,7 @@ impl QueuedState {
     async fn end_with_term(&self) -> Decision {
         if matches!(self.id.phase(), LeaderPhase::Serving | LeaderPhase::HandingOver)
             && let Ok(detached) = self.id.detach(Departure::Answered).await
-            && let Reply::Detach(DetachReply::Granted(grant)) = detached.value
+            && let Reply::Detach(DetachReply::Granted(grant)) = detached.value.clone()
         {
             return self.id.clone().granted(detached.map(|_| grant));
         }
@@ -133,7 +133,7 @@ impl QueuedState {
         // If the detach fails, the request's outcome is unknown, since the request itself was proposed.
         let unknown = Decision::Undecided(Refusal::OutcomeUnknown);
         let Ok(detached) = self.id.detach(Departure::Answered).await else { return unknown };
-        match detached.value {
+        match detached.value.clone() {
             Reply::Detach(DetachReply::Detached { position }) => {
                 Decision::StillQueued(detached.map(|_| position))
             }
@@ -171,7 +171,10 @@ impl CallId {
         waiting: impl FnOnce() -> Option<WaitingCall>,
     ) -> Decision {
         match answer.value {
-            Reply::Acquire(AcquireReply::Granted(grant)) => self.granted(answer.map(|_| grant)),
+            Reply::Acquire(AcquireReply::Granted(ref grant)) => {
+                let grant = grant.clone();
+                self.granted(answer.map(|_| grant))
+            }
             Reply::Acquire(AcquireReply::Queued) => {
                 Decision::Queued(QueuedCall(Some(Box::new(QueuedState { id: self, waiting: waiting() }))))
             }

@@ -10,7 +10,7 @@ use kunci_core::cell::CellCommand;
 use kunci_core::command::{ChangeAccess, Command, OpenResources};
 use kunci_core::key::KeyRequest;
 use kunci_core::reply::Reply;
-use kunci_types::Origin;
+use kunci_types::{Origin, Pool};
 use std::ops::Range;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -134,7 +134,14 @@ fn weight_of(command: &Command) -> usize {
     match command {
         Command::Renew(renew) => renew.leases.len().max(1),
         Command::Acquire(acquire) => {
-            acquire.locks.resources().len() + usize::from(acquire.metadata.is_some())
+            let list_bytes: usize = acquire
+                .locks
+                .pool()
+                .into_iter()
+                .flat_map(Pool::members)
+                .map(|name| name.as_str().len())
+                .sum();
+            acquire.locks.count() + list_bytes / 1_024 + usize::from(acquire.metadata.is_some())
         }
         Command::Keys(asked) => weight_of_keys(&asked.request),
         Command::Import(import) => import.weight(),

@@ -39,10 +39,10 @@ pub(super) async fn acquire(
     serve(&context, asked.map_err(|invalid| context.service.refuse(invalid))?, &gone, &from).await
 }
 
-/// Acquire up to 16 resources under one lease, all or none, or queue for them.
+/// Acquire up to 16 resources under one lease, all or none, or `any` few of up to 256, or queue for them.
 ///
 /// The request has one place in all of their queues, and is held open like one for a single resource. Later calls can use any of
-/// its resources to refer to it. In an error, `resource` is the one that blocks the request.
+/// its resources to refer to it, and of a pool those that the grant names. In an error, `resource` is the one that blocks the request.
 #[cfg_attr(test, utoipa::path(
     post, path = "/acquire", tag = "locks",
     request_body = AcquireSeveralRequest,

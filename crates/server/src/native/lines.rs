@@ -3,10 +3,10 @@
 //! A line's length is checked before the line is buffered, and an idle connection keeps no buffer.
 
 use crate::net::streams::ClientStream;
-use kunci_api::wire::native::{BadLine, ClientLine, LINE_BYTES_MAX, LineFault};
+use kunci_api::wire::native::{BadLine, ClientLine, LINE_BYTES_MAX, LineFault, request_bytes_max};
 use std::io;
 
-/// How much is read at a time: more than the longest line.
+/// How much is read at a time.
 pub(super) const READ_BYTES: usize = 16 << 10;
 
 /// How much is read at a time while the node is short of memory.
@@ -43,7 +43,7 @@ impl LineBuffer {
         self.bytes.drain(..self.taken);
         self.taken = 0;
         let kept = self.bytes.len();
-        self.bytes.resize(READ_BYTES.min(kept + bytes_max), 0);
+        self.bytes.resize(kept + bytes_max, 0);
         let read = match stream.try_read(self.bytes.get_mut(kept..).unwrap_or_default()) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(None),
             read => read.map(Some),
@@ -53,8 +53,8 @@ impl LineBuffer {
         read
     }
 
-    /// The next line. None when there is no whole one.
-    pub(super) fn next(&mut self) -> Option<ReceivedLine> {
+    /// The next line. None when there is no whole one. `has_room` says whether the node can keep the long line of a pool.
+    pub(super) fn next(&mut self, has_room: impl Fn() -> bool) -> Option<ReceivedLine> {
         loop {
             let rest = self.bytes.get(self.taken..).unwrap_or_default();
             match memchr::memchr(b'\n', rest) {
@@ -68,6 +68,10 @@ impl LineBuffer {
                 }
                 // One more byte is allowed, for a `\r` before the line feed.
                 None if rest.len() > LINE_BYTES_MAX + 1 => {
+                    let is_pool = !self.is_too_long && rest.len() <= request_bytes_max(rest) + 1;
+                    if is_pool && has_room() {
+                        return None;
+                    }
                     self.taken = self.bytes.len();
                     if std::mem::replace(&mut self.is_too_long, true) {
                         return Some(ReceivedLine::MoreOfTheSame);
@@ -75,7 +79,7 @@ impl LineBuffer {
                     return Some(ReceivedLine::Bad(BadLine {
                         subject: None,
                         tag: None,
-                        why: LineFault::TooLong,
+                        why: if is_pool { LineFault::NoRoom } else { LineFault::TooLong },
                     }));
                 }
                 None => {
@@ -122,7 +126,7 @@ mod tests {
 
     fn came(lines: &mut LineBuffer, bytes: &[u8]) -> Vec<String> {
         lines.bytes.extend_from_slice(bytes);
-        let all = std::iter::from_fn(|| lines.next());
+        let all = std::iter::from_fn(|| lines.next(|| true));
         all.map(|came| match came {
             ReceivedLine::Line(ClientLine::Lock(line, ..)) => format!("{:?}", line.request.subject().op),
             ReceivedLine::Line(other) => format!("{other:?}"),
@@ -141,6 +145,26 @@ mod tests {
         assert_eq!(came(&mut lines, b"\n"), ["Hello"]);
         assert!(!lines.has_begun());
         assert_eq!(lines.bytes.capacity(), 0);
+    }
+
+    #[test]
+    fn only_the_line_of_a_pool_may_be_long_and_only_while_the_node_has_room() {
+        let names: Vec<_> = (1..256).map(|number| format!("{number:0250}")).collect();
+        let line = format!("A 0 30 try any=1 also={}", names.join(","));
+        let mut lines = LineBuffer::default();
+        assert_eq!(came(&mut lines, line.as_bytes()), [""; 0]);
+        assert_eq!(came(&mut lines, b"\n"), ["Acquire"]);
+
+        for too_long in [line.replace(" any=1", ""), line.repeat(2)] {
+            assert!(
+                came(&mut LineBuffer::default(), too_long.as_bytes())[0].starts_with("the line is too long")
+            );
+        }
+        lines.bytes.extend_from_slice(line.as_bytes());
+        assert!(matches!(
+            lines.next(|| false),
+            Some(ReceivedLine::Bad(BadLine { why: LineFault::NoRoom, .. }))
+        ));
     }
 
     #[test]

@@ -4,6 +4,7 @@
 
 use super::lines::{READ_BYTES, SHORT_READ_BYTES};
 use super::waiters::WAITER_BYTES;
+use kunci_api::wire::native::POOL_LINE_BYTES_MAX;
 use kunci_process::{ClientMemory, MemoryUse, NoMemory, Reservation};
 
 /// What an open connection takes, with the allowances below.
@@ -46,6 +47,11 @@ impl NativeMemory {
         self.buffer_bytes = buffer_bytes;
         self.requests.resize(buffer_bytes + requests * REQUEST_BYTES);
         self.waiters.shrink_to((requests + waiters) * WAITER_BYTES);
+    }
+
+    /// Whether the rest of a pool's long line may be awaited.
+    pub(super) fn has_room_for_pool(&self) -> bool {
+        self.client.has_room(MemoryUse::Request, POOL_LINE_BYTES_MAX)
     }
 
     /// How many bytes the next read may take.

@@ -136,7 +136,7 @@ impl Service {
 
     fn replied(&self, submission: &Submission, answer: &LogAnswer<Reply>) -> Result<Changed, Box<Refused>> {
         let granted = |grant: &Grant, request_id: &RequestId| {
-            Ok(self.granted(answer.clone().map(|_| *grant), request_id.clone(), None))
+            Ok(self.granted(answer.clone().map(|_| grant.clone()), request_id.clone(), None))
         };
         let problem = match (submission, &answer.value) {
             (_, Reply::Misplaced(name, why)) => self.misplaced(name, *why),
@@ -214,7 +214,7 @@ impl Submission {
 
 impl GrantedLease {
     /// Calls `with` with the fields of the native protocol's line.
-    pub(crate) fn with_line<T>(&self, with: impl FnOnce(GrantLine<'_>) -> T) -> T {
+    pub(crate) fn with_line<T>(&self, with: impl FnOnce(GrantLine<'_, ResourceName>) -> T) -> T {
         let grant = &self.answer.value;
         let joint = (!grant.mode.is_exclusive()).then_some(grant);
         with_lease_id_text(&grant.lease_id, |lease_id| {
@@ -226,6 +226,7 @@ impl GrantedLease {
                 mode: joint.map(|grant| grant.mode.name().as_str()),
                 fence_epoch: joint.map(|grant| grant.fence_epoch.get()),
                 repeated: grant.repeated == Repeated::Yes,
+                resources: grant.chosen.as_deref().unwrap_or_default(),
             })
         })
     }
@@ -236,6 +237,7 @@ impl GrantedLease {
             acquired: true,
             lease_id: line.lease_id.to_owned(),
             fencing_token: line.fencing_token,
+            resources: line.resources.iter().map(ToString::to_string).collect(),
             mode: line.mode.map(str::to_owned),
             fence_epoch: line.fence_epoch,
             expires_at: Some(wall_clock::in_ms(line.remaining_ms)),

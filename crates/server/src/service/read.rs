@@ -56,14 +56,22 @@ impl Service {
             let mut others = table.held_with(&resource);
             let resource_count = (!others.is_empty()).then(|| others.len() as u64 + 1);
             others.retain(|name| may(CallKind::Status, name));
-            (may_be_imported(table, &resource), status, holders, origins, resource_count, others)
+            (
+                may_be_imported(table, &resource),
+                status,
+                holders,
+                origins,
+                resource_count,
+                others,
+                table.next_of_several(&resource),
+            )
         };
         let answered = self.read_of(&admitted, &resource, with_holders).await?;
         if answered.value.0 {
             return Err(self.refused_at(not_done(self, &KeyRefusal::Importing), &answered));
         }
         let LogAnswer {
-            value: (_, status, holders, origins, resource_count, others),
+            value: (_, status, holders, origins, resource_count, others, next),
             revision,
             position,
             ..
@@ -76,6 +84,7 @@ impl Service {
             address,
             resource_count,
             other_resources: others.iter().map(ToString::to_string).collect(),
+            next_waiter: next.as_ref().map(waiter).map(Box::new),
             holders: holders.into_iter().enumerate().map(with_origin).collect(),
             revision: Some(revision.get()),
         };

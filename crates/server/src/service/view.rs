@@ -86,6 +86,8 @@ pub(super) fn waiter(waiter: &WaiterView) -> WaiterBody {
         permits,
         permits_of,
         resource_count: Some(waiter.resource_count).filter(|count| *count > 1),
+        any: waiter.pool.map(|need| need.any),
+        ready: waiter.pool.map(|need| need.ready),
         position: waiter.position,
         waited_ms: waiter.waited_ms,
         wait_remaining_ms: waiter.wait_remaining_ms,

@@ -36,7 +36,7 @@ impl Service {
         }
         let cancel = Cancel { resource: resource.clone(), caller, request_id };
         let answered = self.propose(Command::Cancel(cancel), &admitted).await?;
-        let Reply::Cancel(reply) = answered.value else { return Err(self.astray(&answered)) };
+        let Reply::Cancel(reply) = answered.value.clone() else { return Err(self.astray(&answered)) };
         let problem = match reply {
             CancelReply::Granted(grant) => {
                 return self.released(&self.propose(release(grant.lease_id), &admitted).await?);

@@ -84,8 +84,11 @@ func (p *driver) play(c command) (word string, err error) {
 		}, append(c.clientOptions(), kunci.Observe(p.calls.hooks()))...)
 		return "connected", err
 	case "acquire":
-		return s.keep(p.client.Acquire(ctx, key, c.options()...))
+		return s.keep(c.acquire(ctx, p.client))
 	case "try":
+		if c.text("pool") != "" {
+			return s.keep(p.client.TryAcquireAny(ctx, c.list("pool"), c.number("any"), c.options()...))
+		}
 		return s.keep(p.client.TryAcquire(ctx, key, c.options()...))
 	case "all":
 		keys := c.list("keys")
@@ -97,7 +100,7 @@ func (p *driver) play(c command) (word string, err error) {
 		}))
 	case "begin":
 		ctx, cancel := context.WithCancel(ctx)
-		acquire := sync.OnceValues(func() (*kunci.Lock, error) { return p.client.Acquire(ctx, key, c.options()...) })
+		acquire := sync.OnceValues(func() (*kunci.Lock, error) { return c.acquire(ctx, p.client) })
 		go acquire()
 		s.cancel, s.wait = cancel, func() (string, error) { return s.keep(acquire()) }
 		return "begun", nil
@@ -184,6 +187,8 @@ func (s *slot) play(c command) (string, error) {
 		return "dropped", nil
 	case "state":
 		return string(lock.State()), nil
+	case "resources":
+		return strings.Join(lock.Resources(), ","), nil
 	case "token":
 		return fmt.Sprint(lock.Token()), nil
 	case "grant_token":
@@ -320,4 +325,11 @@ func choose[T any](condition bool, yes, no T) T {
 		return yes
 	}
 	return no
+}
+
+func (c command) acquire(ctx context.Context, client *kunci.Client) (*kunci.Lock, error) {
+	if c.text("pool") != "" {
+		return client.AcquireAny(ctx, c.list("pool"), c.number("any"), c.options()...)
+	}
+	return client.Acquire(ctx, c.text("key"), c.options()...)
 }

@@ -19,8 +19,8 @@ import (
 const (
 	// welcomeWithin bounds TLS and the hello: a node that only accepts doesn't count as one.
 	welcomeWithin = 2500 * time.Millisecond
-	// readBytesMax has room for several hundred answers.
-	readBytesMax = 64 << 10
+	// readBytesMax has room for the longest answer, and for several hundred usual ones.
+	readBytesMax = wire.AnswerBytesMax + len("\r\n")
 )
 
 var (
@@ -111,7 +111,7 @@ func (s *stream) hasLine() bool {
 
 func (s *stream) next() (*wire.Answer, error) {
 	for !s.hasLine() {
-		if s.reader.Buffered() >= wire.LineBytesMax+len("\r\n") {
+		if s.reader.Buffered() >= wire.AnswerBytesMax+len("\r\n") {
 			return nil, errEndlessLine
 		}
 		if _, err := s.reader.Peek(s.reader.Buffered() + 1); err == io.EOF {
@@ -121,7 +121,7 @@ func (s *stream) next() (*wire.Answer, error) {
 		}
 	}
 	line, _ := s.reader.ReadSlice('\n')
-	if len(line) > wire.LineBytesMax+len("\r\n") {
+	if len(line) > wire.AnswerBytesMax+len("\r\n") {
 		return nil, errEndlessLine
 	}
 	return wire.Parse(string(line[:len(line)-1]))

@@ -58,7 +58,7 @@ type Answer struct {
 	LostCount uint64        // changes when a lease of the session ends other than by its holder's release
 	EndAge    time.Duration // of a grant in a session: the session's age at the lease's hold limit
 
-	*Details // never nil; all grants, renewals and releases share one, which must not be changed
+	*Details // never nil; most grants, renewals and releases share one, which must not be changed
 }
 
 // Details are the fields that the frequent results don't have. They are apart to keep those answers small.
@@ -70,6 +70,7 @@ type Details struct {
 	Mode                            string
 	Holders, PermitsUsed, PermitsOf int
 	InTheWay                        string // of the resources of a refused acquire
+	Members                         []string // what a grant has got of a pool
 
 	Version         uint64
 	Cluster, Leader string

@@ -17,7 +17,7 @@ import (
 // Parse reads a line without its "\n". After an error the connection can't be used any more.
 func Parse(line string) (*Answer, error) {
 	line = strings.TrimSuffix(line, "\r")
-	if len(line) > LineBytesMax || !utf8.ValidString(line) {
+	if len(line) > AnswerBytesMax || !utf8.ValidString(line) {
 		return nil, unreadable("the text")
 	}
 	if len(line) < 2 || line[0] < 'A' || line[0] > 'Z' || line[1] != ' ' {
@@ -80,6 +80,12 @@ func (p *parser) fields(a *Answer) {
 		a.Epoch, a.Repeated = cmp.Or(p.number("epoch"), a.Token), p.is("repeated", "true")
 		if a.EndAge = p.time("end_age_ms"); a.EndAge > 0 {
 			a.LostCount = p.number("lost")
+		}
+		if members := p.list("resources"); members != nil {
+			a.Details = new(Details)
+			for _, raw := range members {
+				a.Members = append(a.Members, p.decode("resources", raw))
+			}
 		}
 	case Begun, Kept:
 		p.require("session", "ttl_ms", "age_ms", "lost")

@@ -12,8 +12,12 @@ import (
 )
 
 const (
-	// LineBytesMax is the longest line, without its end.
+	// LineBytesMax is the longest request, without its end, unless it lists a pool.
 	LineBytesMax = 4096
+	// PoolLineBytesMax is the longest request that lists a pool.
+	PoolLineBytesMax = 64 << 10
+	// AnswerBytesMax is the longest answer. A grant may name all members of a pool.
+	AnswerBytesMax = PoolLineBytesMax + LineBytesMax
 	// TimeMax is far above every limit of a policy, and low enough that sums of times don't overflow.
 	TimeMax = 10 * 365 * 24 * time.Hour
 	// WaitMax is the longest wait that is sent. No process lives that long, so a longer one has no limit.
@@ -91,6 +95,7 @@ type Kind struct {
 	Shared             bool
 	Permits, PermitsOf int
 	Also               []string // the resources besides the key
+	Any                int      // how many of the resources it needs, if they are a pool
 }
 
 // A Job is the schedule of a start. It has either Every or AtLeast.
@@ -196,6 +201,9 @@ func (k *Kind) append(b []byte) []byte {
 		b = strconv.AppendInt(append(b, " permits="...), int64(k.Permits), 10)
 		b = strconv.AppendInt(append(b, '/'), int64(k.PermitsOf), 10)
 	default:
+		if k.Any > 0 {
+			b = strconv.AppendInt(append(b, " any="...), int64(k.Any), 10)
+		}
 		prefix := " also="
 		for _, resource := range k.Also {
 			b, prefix = appendText(b, prefix, resource), ","

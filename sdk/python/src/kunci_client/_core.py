@@ -16,7 +16,7 @@ from ._errors import SHORTAGES, Closed, exhausted
 from ._http.feed import Feed
 from ._http.nodes import Nodes
 from ._http.reads import Read
-from ._names import check_resource
+from ._names import POOL_MAX, check_resource
 from ._options import Settings, Wait, Wanted, want_all
 from ._reserve import fill_reserve
 from ._status import Status
@@ -54,7 +54,7 @@ class Core:
 
     def adopt(self, transferred: Transferred) -> AcquireJob:
         check_transferred(transferred)
-        wanted = want_all(transferred.resources, Wait.TRY, {"ttl": transferred.ttl})
+        wanted = want_all(transferred.resources, Wait.TRY, {"ttl": transferred.ttl}, most=POOL_MAX)
         return self._lease_job(wanted, partial(adopt, wanted, transferred))
 
     def status(self, resource: str) -> Job[Status]:

@@ -13,7 +13,8 @@ RESOURCE_BYTES_MAX = 256
 ID_BYTES_MAX = 128
 METADATA_BYTES_MAX = 1_024
 
-_RESOURCES_MAX = 16
+RESOURCES_MAX = 16
+POOL_MAX = 256
 _REQUEST_ID_BYTES = 16
 _SECRET_BYTES = 16
 _CONTROL_OR_SURROGATE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
@@ -63,17 +64,17 @@ def check_resource(text: str) -> str:
     return check_name("the resource name", text, RESOURCE_BYTES_MAX)
 
 
-def check_resources(resources: Iterable[str]) -> tuple[str, ...]:
+def check_resources(resources: Iterable[str], most: int) -> tuple[str, ...]:
     """Returns the names of one request in their order, or raises `Invalid`."""
     if isinstance(resources, str):
         raise TypeError("resources is one string: expected a collection of names")
     if isinstance(resources, bytes) or not _is_iterable(resources):
         raise wrong_type("resources", resources, "a collection of names")
     # The order of code points is the order of their UTF-8 bytes.
-    names = sorted(map(check_resource, islice(resources, _RESOURCES_MAX + 1)))
-    if not 1 <= len(names) <= _RESOURCES_MAX:
-        found = f"more than {_RESOURCES_MAX}" if names else "no"
-        raise Invalid(f"found {found} resources: expected 1 to {_RESOURCES_MAX}")
+    names = sorted(map(check_resource, islice(resources, most + 1)))
+    if not 1 <= len(names) <= most:
+        found = f"more than {most}" if names else "no"
+        raise Invalid(f"found {found} resources: expected 1 to {most}")
     for name, following in pairwise(names):
         if name == following:
             raise Invalid(f"found the resource {name!r} twice: name each one once")

@@ -15,7 +15,7 @@ from ._errors import Invalid
 from ._guardian import find_guard
 from ._hooks import Hooks
 from ._names import (
-    ID_BYTES_MAX,
+    POOL_MAX, RESOURCES_MAX, ID_BYTES_MAX,
     METADATA_BYTES_MAX,
     check_endpoints,
     check_name,
@@ -201,6 +201,12 @@ class Wanted(NamedTuple):
     also: tuple[str, ...] = ()
     # It makes the request the start of a job.
     schedule: Schedule | None = None
+    # How many of the resources it needs, if they are a pool.
+    any: int = 0
+
+    def narrowed_to(self, members: tuple[str, ...]) -> "Wanted":
+        """The lock that a grant has given, if that names members of a pool."""
+        return self._replace(resource=members[0], also=members[1:], any=0) if members else self
 
 
 class Recipient(NamedTuple):
@@ -238,13 +244,31 @@ def want_all(
     wait: Wait | Duration | None,
     options: LockOptions,
     request_id: str | None = None,
+    most: int = RESOURCES_MAX,
 ) -> Wanted:
     """Checks the options for one lock on several resources."""
-    names = check_resources(resources)
+    names = check_resources(resources, most)
     wanted = want(names[0], wait, options, request_id)._replace(also=names[1:])
     if wanted.also and wanted.mode != "exclusive":
         raise Invalid("several resources are locked exclusively: leave out shared and permits")
     return wanted
+
+
+def want_any(
+    resources: Iterable[str],
+    count: int,
+    wait: Wait | Duration | None,
+    options: LockOptions,
+    request_id: str | None,
+) -> Wanted:
+    """Checks the options for one lock on any few of a pool."""
+    wanted = want_all(resources, wait, options, request_id, POOL_MAX)
+    members = 1 + len(wanted.also)
+    if wanted.mode != "exclusive":
+        raise Invalid("each member of a pool has one holder: leave out shared and permits")
+    if type(count) is not int or not 1 <= count <= members:
+        raise Invalid(f"count is {count!r}: expected 1 to {members}, the number of resources")
+    return wanted._replace(any=count)
 
 
 def want_to_lead(resource: str, options: LockOptions) -> Wanted:

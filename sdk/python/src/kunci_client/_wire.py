@@ -15,6 +15,9 @@ from ._names import METADATA_BYTES_MAX, is_address
 from ._options import Mode, Schedule, Wait
 
 LINE_BYTES_MAX = 4_096
+POOL_LINE_BYTES_MAX = 65_536
+# A grant may name all members of a pool.
+ANSWER_BYTES_MAX = POOL_LINE_BYTES_MAX + LINE_BYTES_MAX
 TOKEN_MAX = 2**53 - 1
 LEASE_ENDS = frozenset({"released", "expired", "forced", "abandoned", "transferred"})
 SLOTS = 1_024
@@ -84,6 +87,7 @@ def acquire(
     delay_ms: int,
     mode: Mode,
     also: tuple[str, ...],
+    count: int = 0,
     metadata: str = "",
     schedule: Schedule | None = None,
     proof: Proof | None = None,
@@ -98,6 +102,8 @@ def acquire(
         named += _scheduled(schedule)
     if mode != "exclusive":
         named += f" mode={mode}" if isinstance(mode, str) else f" permits={mode[0]:d}/{mode[1]:d}"
+    if count:
+        named += f" any={count}"
     if also:
         named += f" also={','.join(map(_encode, also))}"
     ttl = "-" if proof else _seconds(ttl_ms)
@@ -181,6 +187,8 @@ class Granted:
     # In a session: its `lost` value at the grant, and its age at this lease's hold limit.
     lost: int | None = None
     end_age_ms: int | None = None
+    # What the lease has got of a pool.
+    members: tuple[str, ...] = ()
 
     def is_usable(self) -> bool:
         """Says whether the tokens are within their bounds, and the lease id may go into a line."""
@@ -355,7 +363,7 @@ class BadAnswer(Exception):
 def parse(line: bytes) -> Answer | None:
     """Reads a line without its line feed. Returns `None` for a result of a later version."""
     line = line.removesuffix(b"\r")
-    if len(line) > LINE_BYTES_MAX:
+    if len(line) > ANSWER_BYTES_MAX:
         raise BadAnswer("the end of the line")
     text = _utf8("the text", line)
     # Nearly all lines have this form, and one match is faster than a look at each field.
@@ -417,7 +425,8 @@ def _outcome(result: str, op: str, fields: _Fields) -> Outcome:
             epoch = fields.number_or("epoch", token)
             ttl_ms, is_repeated = fields.number("ttl_ms"), fields.flag("repeated")
             lost, end_age_ms = fields.number_if("lost"), fields.number_if("end_age_ms")
-            return Granted(token, lease_id, ttl_ms, is_repeated, epoch, lost, end_age_ms)
+            members = tuple(_decode("resources", raw) for raw in fields.parts("resources"))
+            return Granted(token, lease_id, ttl_ms, is_repeated, epoch, lost, end_age_ms, members)
         case "R":
             return Released(fields.flag("already"))
         case "N":

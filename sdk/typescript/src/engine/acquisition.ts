@@ -206,7 +206,7 @@ export class Acquisition {
         mayGoElsewhere = notHere !== undefined;
         return notHere ?? errorOf(outcome);
       }
-      if (outcome.type !== "granted") throw wrongAnswer();
+      if (outcome.type !== "granted" || outcome.members?.length !== request.any) throw wrongAnswer();
       this.#hasQueued = true;
       const lease = await (session ? this.#join(cell, outcome, session) : this.#keep(cell, outcome, sentAt));
       isKeptOrReleased = session !== undefined || !(lease instanceof KunciError);
@@ -256,9 +256,10 @@ export class Acquisition {
    * Gives the lease its full time and an exact deadline, or returns how it has ended. In an overdue session, only a
    * renewal after the keep that sets a new deadline counts, because that keep doesn't show that the lease still exists.
    */
-  async #renewAtOnce(cell: Cell, { leaseId }: GrantNames, session?: Session): Promise<Term | KunciError> {
+  async #renewAtOnce(cell: Cell, { leaseId, members }: GrantNames, session?: Session): Promise<Term | KunciError> {
     const { links, settings } = cell;
-    const { resource, timing } = this.#spec;
+    const { timing } = this.#spec;
+    const resource = members?.[0] ?? this.#spec.resource;
     const giveUpAt = steadyNow() + Math.min(timing.ttlMs, settings.retryTimeoutMs);
     const round = new Round(links, { op: "N", resource, leaseId }, timing.answerWithinMs);
     try {

@@ -150,7 +150,7 @@ export class Cell {
       }
       // A repeat of a chosen id, even by another process, may hold this grant already.
       if (outcome.type !== "granted" || chosenId !== undefined) return;
-      await this.#release(releaseOf({ resource, leaseId: outcome.leaseId, session }));
+      await this.#release(releaseOf({ resource: outcome.members?.[0] ?? resource, leaseId: outcome.leaseId, session }));
     } catch (error) {
       if (this.#isStopped || error instanceof LockLostError || this.sessions.find(session)) return;
       warn(`a request for ${resource} wasn't cancelled, and its grant would have to expire: ${messageOf(error)}`);

@@ -34,6 +34,8 @@ export interface LockSpec {
   readonly mode: Mode | undefined;
   /** The other resources of a lock on several. Their names come after that of `resource`. */
   readonly also: readonly string[] | undefined;
+  /** How many of the resources it needs, if they are a pool. */
+  readonly any?: number;
   /** It makes the acquire the start of a job. */
   readonly job?: JobSchedule;
 }

@@ -65,7 +65,9 @@ export class Leases implements LeaseContext {
   }
 
   #add(spec: LockSpec, grant: GrantNames, start: Term | Session): HeldLease {
-    const { resource, also, owner, timing } = spec;
+    const { owner, timing } = spec;
+    const resource = grant.members?.[0] ?? spec.resource;
+    const also = grant.members?.slice(1) ?? spec.also;
     const key = this.keeper.newKey();
     const { leaseId, token, epoch } = grant;
     const session = "proof" in start ? start.proof : undefined;

@@ -12,6 +12,8 @@ export interface GrantNames {
   /** What a fence is shown. */
   readonly epoch: number;
   readonly leaseId: string;
+  /** What the lease has got of a pool. */
+  readonly members?: readonly string[];
 }
 
 export interface Grant extends GrantNames {
@@ -146,7 +148,10 @@ function grant(fields: Fields): Grant {
   const epoch = fields.tokenIf("epoch") ?? token;
   const endAgeMs = fields.numberIf("end_age_ms");
   const inSession = endAgeMs === undefined ? undefined : { lostCount: fields.number("lost"), endAgeMs };
-  return { type: "granted", token, epoch, leaseId, remainingMs, isRepeated: fields.flag("repeated"), inSession };
+  const isRepeated = fields.flag("repeated");
+  const granted = { type: "granted", token, epoch, leaseId, remainingMs, isRepeated, inSession } as const;
+  const members = fields.list("resources");
+  return members.length > 0 ? { ...granted, members } : granted;
 }
 
 function sessionKept(fields: Fields): SessionKept {

@@ -50,7 +50,7 @@ export class Fields {
 
   /** A list that is left out is empty. */
   list(name: string): string[] {
-    return this.textIf(name)?.split(",") ?? [];
+    return (this.#raw(name)?.split(",") ?? []).map((raw) => decode(name, raw));
   }
 
   flag(name: string): boolean {

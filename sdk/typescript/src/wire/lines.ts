@@ -3,6 +3,9 @@
 import { isUtf8 } from "node:buffer";
 
 export const LINE_BYTES_MAX = 4_096;
+export const POOL_LINE_BYTES_MAX = 65_536;
+/** A grant may name all members of a pool. */
+export const ANSWER_BYTES_MAX = POOL_LINE_BYTES_MAX + LINE_BYTES_MAX;
 const LF = 0x0a;
 const CR = 0x0d;
 const EMPTY: Buffer = Buffer.alloc(0);
@@ -37,6 +40,6 @@ export class Lines {
 /** Returns where a line ends without its `\r`, or throws if it is too long. */
 function endOfText(bytes: Buffer, start: number, end: number): number {
   const textEnd = bytes[end - 1] === CR ? end - 1 : end;
-  if (textEnd - start > LINE_BYTES_MAX) throw new BadAnswer(`it is longer than ${LINE_BYTES_MAX} bytes`);
+  if (textEnd - start > ANSWER_BYTES_MAX) throw new BadAnswer(`it is longer than ${ANSWER_BYTES_MAX} bytes`);
   return textEnd;
 }

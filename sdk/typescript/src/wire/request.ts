@@ -2,7 +2,7 @@
 
 import { invalid } from "../errors.js";
 import type { Permits } from "../status.js";
-import { LINE_BYTES_MAX } from "./lines.js";
+import { LINE_BYTES_MAX, POOL_LINE_BYTES_MAX } from "./lines.js";
 
 /** The version of the native protocol that this client speaks. */
 export const VERSION = 3;
@@ -38,6 +38,8 @@ export interface AcquireRequest {
   readonly mode?: Mode | undefined;
   /** The other resources of a request for several. */
   readonly also?: readonly string[] | undefined;
+  /** How many of the resources it needs, if they are a pool. */
+  readonly any?: number | undefined;
   /** It makes the request the start of a job. */
   readonly job?: JobSchedule | undefined;
   /** In a session, the lease has the session's TTL. */
@@ -110,13 +112,17 @@ export function formatRequest(request: Request, tag: number): string {
 /** Throws unless a node would read the line. Only the names of several resources can make it too long. */
 export function checkLength(request: AcquireRequest): void {
   const bytes = bytesOf(request);
-  if (bytes <= LINE_BYTES_MAX) return;
+  if (bytes <= bytesMaxOf(request)) return;
   const parts = request.metadata ? "the names and the metadata" : "the names";
-  throw invalid(`${parts} make a request of ${bytes} bytes, and ${LINE_BYTES_MAX} fit: use fewer or shorter names`);
+  throw invalid(`${parts} make a request of ${bytes} bytes, and ${bytesMaxOf(request)} fit: use fewer or shorter names`);
 }
 
 export function hasRoomForSession(request: AcquireRequest): boolean {
-  return bytesOf({ ...request, session: LONGEST_SESSION }) <= LINE_BYTES_MAX;
+  return bytesOf({ ...request, session: LONGEST_SESSION }) <= bytesMaxOf(request);
+}
+
+function bytesMaxOf({ any }: AcquireRequest): number {
+  return any ? POOL_LINE_BYTES_MAX : LINE_BYTES_MAX;
 }
 
 function bytesOf(request: AcquireRequest): number {
@@ -167,9 +173,10 @@ function fieldsOf(request: Request): string {
   }
 }
 
-function kindOf({ mode, also }: AcquireRequest): string {
-  if (also) return ` also=${also.map(encode).join(",")}`;
-  if (!mode) return "";
+function kindOf({ mode, also, any }: AcquireRequest): string {
+  const count = any ? ` any=${any}` : "";
+  if (also) return `${count} also=${also.map(encode).join(",")}`;
+  if (!mode) return count;
   return mode === "shared" ? " mode=shared" : ` permits=${mode.count}/${mode.of}`;
 }
 

@@ -81,6 +81,52 @@ fn several_locks_are_waited_for_and_held_as_one() {
 }
 
 #[test]
+fn a_waiter_of_a_pool_is_explained_and_learns_its_members() {
+    let server = Server::start();
+    for protocol in ["native", "http"] {
+        server.hold("--owner w --ttl 10m");
+        server.done("close a --reason broken");
+        let mut two = kunci("exec r b,c a --any 2 --owner trainer");
+        let script = "echo $KUNCI_RESOURCE; echo \"$KUNCI_HELD\" | cut -d' ' -f2";
+        let two = two.args(server.option(protocol)).args(["--", "sh", "-c", script]).spawn().unwrap();
+        until("it waits", || server.status("b,c")["queueLength"] == 1);
+        assert_shown(&server.done("queue r").stdout, "… RESOURCES\n1 … any 2 of 3, with 1 free for it");
+        let status = server.done("status b,c").stdout;
+        assert!(
+            status.contains("trainer is next, and waits for several resources: it needs any 2 of 3"),
+            "{status}"
+        );
+        assert_eq!(server.ask(protocol, "exec b,c --try -- true").code, Some(75));
+
+        server.force("r");
+
+        assert_shown(&finish(two).stdout, "r\nb,c\nr");
+        assert_shown(&server.ask(protocol, "exec a r --any 1 --try -- printenv KUNCI_RESOURCE").stdout, "r");
+        assert!(server.is_free("b,c") && server.is_free("r"));
+        let nested = server
+            .ask(protocol, &format!("exec a r --any 1 -- {} exec r s --any 2 --try -- true", program()));
+        assert!(nested.stderr.contains("it waits for itself"), "{nested:?}");
+    }
+}
+
+#[test]
+fn a_pool_that_cannot_be_granted_is_refused_by_name() {
+    let many: Vec<_> = (0..257).map(|number| format!("gpu/{number}")).collect();
+    for (words, named) in [
+        ("a b --any 0", "--any is 0, expected 1 to 2"),
+        ("a b --any 3", "--any is 3, expected 1 to 2"),
+        ("a b a --any 1", "twice"),
+        ("a b --any 1 --shared", "--shared"),
+        ("a b --any 1 --permits 1/2", "--permits"),
+        (&format!("{} --any 1", many.join(" ")), "the pool has 257 resources: expected 1 to 256"),
+    ] {
+        let refused = run(&mut kunci(&format!("acquire {words} --endpoints {NOBODY}")));
+        assert_eq!(refused.code, Some(2), "{refused:?}");
+        assert!(refused.stderr.contains(named), "{refused:?}");
+    }
+}
+
+#[test]
 fn a_transfer_whose_answer_was_not_read_is_repeated_by_its_request_id() {
     let server = Server::start();
     for protocol in ["native", "http"] {

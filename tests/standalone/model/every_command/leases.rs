@@ -39,8 +39,10 @@ impl RandomHistory {
         let names = BTreeSet::from_iter(random.several(count, || random.name()));
         let ((caller, owner), session) = (self.client(), self.session(at).filter(|_| random.one_in(2)));
         let is_until_released = session.is_none() && random.one_in(12);
+        let has_pools = self.table(at).feature_level() >= FeatureLevel::POOLS;
+        let any = (has_pools && count > 1 && random.one_in(2)).then(|| 1 + random.below(names.len() as u64));
         Some(Command::Acquire(Acquire {
-            locks: LockSet::new(names.into_iter().collect(), mode).unwrap(),
+            locks: LockSet::asked(names.into_iter().collect(), mode, any).unwrap(),
             caller,
             owner,
             request_id: self.new_request_id(),

@@ -22,6 +22,7 @@ mod kinds;
 #[cfg(kunci_inject)]
 mod log;
 #[cfg(kunci_inject)]
+mod pools;
 mod priority;
 #[cfg(kunci_inject)]
 mod replica;
@@ -173,6 +174,7 @@ pub fn all() -> impl Iterator<Item = &'static InjectedBug> {
         cells::ALL,
         imports::ALL,
         jobs::ALL,
+        pools::ALL,
         keys::ALL,
         kinds::ALL,
         log::ALL,
@@ -210,6 +212,7 @@ impl InjectedBug {
         plan.has_znodes = false;
         plan.imports = false;
         plan.has_jobs = false;
+        plan.has_pools = false;
         plan.sessions = None;
         (self.aim)(&mut plan);
         plan

@@ -36,6 +36,7 @@ mod lost_wake_up;
 #[cfg(kunci_inject)]
 mod one_leader;
 mod policy;
+pub(crate) mod pool_ledger;
 pub(crate) mod priority;
 pub(crate) mod renewing_holder;
 mod replayed;

@@ -21,6 +21,8 @@ const JOBS_ONE_OF: u64 = 4;
 /// Two of this many runs have programs with native sessions, one for each [`SessionTrial`].
 const SESSIONS_TWO_OF: u64 = 5;
 
+/// One of this many runs has programs that use pools.
+const POOLS_ONE_OF: u64 = 11;
 /// The nodes of one of this many runs are upgraded to the next release.
 const UPGRADES_ONE_OF: u64 = 3;
 /// The cluster of one of this many runs is formed at a feature level at which this release doesn't serve.
@@ -76,6 +78,8 @@ pub struct Plan {
     pub imports: bool,
     /// Whether fleets of hosts start jobs.
     pub has_jobs: bool,
+    /// Whether programs take any few of pools.
+    pub has_pools: bool,
     /// In a run whose load has programs with native sessions: the test that follows the load.
     pub sessions: Option<SessionTrial>,
     /// Whether the nodes are upgraded to the next release while the faults occur.
@@ -230,6 +234,7 @@ impl Plan {
             // Cells take no import.
             imports: false,
             has_jobs: draining.is_empty(),
+            has_pools: false,
             upgrades,
             has_old_data: false,
             tokens_follow_clock: false,
@@ -280,6 +285,7 @@ impl Plan {
             imports: false,
             // It promises nothing about jobs.
             has_jobs: false,
+            has_pools: false,
             sessions: self.sessions.map(|_| SessionTrial::HolderFaults),
             priority: Some(priority),
             ..self
@@ -346,6 +352,7 @@ impl Plan {
             // The checks need the nodes' hooks to tell a raise of the tokens from a gap in the recorded events.
             imports: cfg!(kunci_inject),
             has_jobs: seed.is_multiple_of(JOBS_ONE_OF) && seed % OLD_DATA_ONE_OF != 1,
+            has_pools: seed % POOLS_ONE_OF == 3 && seed % OLD_DATA_ONE_OF != 1,
             sessions: match seed % SESSIONS_TWO_OF {
                 // The guards of the programs and the checks of their sessions need the nodes' hooks.
                 _ if !cfg!(kunci_inject) => None,

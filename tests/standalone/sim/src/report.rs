@@ -195,11 +195,15 @@ pub enum RarePath {
     JobAttemptsUsed,
     /// The starts at one time of a crontab were checked on a cluster that served.
     JobPeriodChecked,
+    /// A program got members of a pool, or a plain lock on them.
+    PoolGranted,
+    /// A request for a pool was repeated after its grant.
+    PoolRepeated,
 }
 
 impl RarePath {
     /// All of them.
-    pub const ALL: [Self; 35] = [
+    pub const ALL: [Self; 37] = [
         Self::LogFileBegun,
         Self::LogFilePurged,
         Self::SnapshotInstalled,
@@ -235,6 +239,8 @@ impl RarePath {
         Self::JobTakenOver,
         Self::JobAttemptsUsed,
         Self::JobPeriodChecked,
+        Self::PoolGranted,
+        Self::PoolRepeated,
     ];
 }
 

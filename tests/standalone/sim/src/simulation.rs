@@ -12,6 +12,7 @@ use crate::cells::{self, CellLedger};
 use crate::faults;
 use crate::invariants::apply_record::ApplyRecord;
 use crate::invariants::job_ledger::JobLedger;
+use crate::invariants::pool_ledger::PoolLedger;
 use crate::log;
 use crate::network::Network;
 use crate::node::Machine;
@@ -59,6 +60,7 @@ struct SimulationState {
     ledger: Mutex<CellLedger>,
     #[cfg_attr(not(kunci_inject), expect(dead_code, reason = "only the nodes' hooks report entries"))]
     jobs: Mutex<JobLedger>,
+    pools: Mutex<PoolLedger>,
     /// Whether the run is in its lull.
     is_lull: watch::Sender<bool>,
     /// Cancelled when all faults are over.
@@ -98,6 +100,7 @@ impl Simulation {
                 broken: Mutex::default(),
                 ledger: Mutex::default(),
                 jobs: Mutex::default(),
+                pools: Mutex::default(),
                 is_lull: watch::Sender::new(false),
                 calm: CancellationToken::new(),
             }),
@@ -303,6 +306,12 @@ impl Simulation {
     #[cfg(kunci_inject)]
     pub(crate) fn jobs(&self) -> MutexGuard<'_, JobLedger> {
         lock(&self.inner.jobs)
+    }
+
+    /// The history of the pools, in whichever cells.
+    #[cfg(kunci_inject)]
+    pub(crate) fn pools(&self) -> MutexGuard<'_, PoolLedger> {
+        lock(&self.inner.pools)
     }
 
     fn observed(&self) -> MutexGuard<'_, Observations> {

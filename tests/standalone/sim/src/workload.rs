@@ -12,6 +12,7 @@ mod large_table;
 mod latecomer;
 mod long_waits;
 mod policy;
+mod pools;
 mod recording_client;
 mod service_probe;
 mod sessions;
@@ -31,6 +32,7 @@ pub(crate) use keys::{
 pub(crate) use large_table::PREFIX as LARGE_TABLE;
 pub(crate) use long_waits::run as run_long_waits;
 pub(crate) use policy::HOLD_MS_MIN;
+pub(crate) use pools::POOLS;
 pub(crate) use recording_client::now_us;
 pub(crate) use sessions::{SESSION_HOLDS, run_trial as run_session_trial};
 pub(crate) use store::Write;
@@ -83,6 +85,7 @@ pub(crate) async fn run(sim: Simulation) {
     }
     keys::begin(&shared, &mut clients);
     sessions::begin(&shared, &mut clients);
+    pools::begin(&shared, &mut clients);
     fleets::begin(&sim, &shared.finish, &mut clients);
     let looking = tokio::spawn(look(shared.clone()));
     tokio::spawn(crate::bugs::provoke(sim.clone()));

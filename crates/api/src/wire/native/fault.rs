@@ -20,8 +20,15 @@ pub struct BadLine {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LineFault {
     /// Too many bytes before the end of the line.
-    #[error("the line is too long: expected at most 4096 bytes before its end")]
+    #[error(
+        "the line is too long: expected at most 4096 bytes before its end, or 65536 for an acquire with any= before also="
+    )]
     TooLong,
+    /// The line of a pool, while the node is short of memory.
+    #[error(
+        "the node's memory for unfinished requests is used up, so a line can have only 4096 bytes: try again later"
+    )]
+    NoRoom,
     /// Nothing between two line ends.
     #[error("the line is empty: expected a request such as `A orders/42 30 60`")]
     Empty,
@@ -121,6 +128,7 @@ impl LineFault {
     pub fn field(&self) -> Option<&'static str> {
         match self {
             Self::TooLong
+            | Self::NoRoom
             | Self::Empty
             | Self::NotUtf8
             | Self::UnknownOp

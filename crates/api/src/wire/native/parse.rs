@@ -2,7 +2,6 @@
 //!
 //! Every error names the field at fault. Percent-decoding allocates only for a field that is encoded.
 
-use super::LINE_BYTES_MAX;
 use super::client_line::ClientLine;
 use super::coding::from_base64;
 use super::fault::{BadLine, LineFault};
@@ -10,14 +9,16 @@ use super::fields::{AnyOp, LineFields, ms, owner, split, take_tag, text, ttl_or_
 use super::parse_session::{named_proof, session_request};
 use super::request::{Acquire, Hello, Line, Op, Request, Secret, Subject, WaitFor};
 use super::session_op::SessionOp;
+use super::{LINE_BYTES_MAX, request_bytes_max};
+use crate::wire::acquire::locks_field;
 use crate::wire::lease_id::parse_lease_id;
 use crate::wire::mode::lock_mode;
 use crate::wire::request::Proof;
 use crate::wire::session::{SessionProof, TTL_BESIDE_SESSION};
 use crate::wire::transfer::TransferArguments;
 use kunci_types::{
-    CallerName, CloseFor, FencingToken, InvalidLockSet, InvalidText, LeaseId, LockDelay, LockMode, LockSet,
-    Metadata, Permits, RequestId, ResourceName, Ttl,
+    CallerName, CloseFor, FencingToken, InvalidText, LeaseId, LockDelay, LockMode, LockSet, Metadata,
+    Permits, RequestId, ResourceName, Ttl,
 };
 
 impl Line {
@@ -46,7 +47,7 @@ impl ClientLine {
     pub fn parse(bytes: &[u8]) -> Result<Self, BadLine> {
         let bytes = bytes.strip_suffix(b"\r").unwrap_or(bytes);
         let at_fault = |why| BadLine { subject: None, tag: None, why };
-        if bytes.len() > LINE_BYTES_MAX {
+        if bytes.len() > LINE_BYTES_MAX && bytes.len() > request_bytes_max(bytes) {
             return Err(at_fault(LineFault::TooLong));
         }
         if bytes.is_empty() {
@@ -130,17 +131,17 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<ParsedReques
             ms => WaitFor::UpToMs(ms),
         },
     };
-    let [id, given, delay, word, permits, also, session, secret, meta, every, attempts, at_least] = fields
-        .named([
+    let [id, given, delay, word, permits, also, session, secret, meta, every, attempts, at_least, any] =
+        fields.named([
             "req", "owner", "delay", "mode", "permits", "also", "session", "secret", "meta", "every",
-            "attempts", "at_least",
+            "attempts", "at_least", "any",
         ])?;
     let session = named_proof(session, secret)?;
     if session.is_some() && ttl.is_some() {
         return Err(value("lease_s", &TTL_BESIDE_SESSION));
     }
     let delay = delay.map(|raw| ms("delay", raw)).transpose()?.unwrap_or(0);
-    let locks = locks(key.clone(), mode(word, permits)?, also)?;
+    let locks = locks(key.clone(), mode(word, permits)?, also, any)?;
     let acquire = Acquire {
         schedule: schedule(&locks, every, attempts, at_least)?,
         locks,
@@ -187,12 +188,21 @@ fn mode(word: Option<&str>, permits: Option<&str>) -> Result<LockMode, LineFault
     lock_mode(word.as_deref(), permits.transpose()?).map_err(|cause| value("mode", &cause))
 }
 
-fn locks(key: ResourceName, mode: LockMode, also: Option<&str>) -> Result<LockSet, LineFault> {
-    let Some(also) = also else { return Ok(LockSet::one(key, mode)) };
-    let others = also.split(',').map(|raw| ResourceName::parse(&text("also", raw)?).map_err(at("also")));
-    LockSet::new(others.chain([Ok(key)]).collect::<Result<_, _>>()?, mode).map_err(|cause| {
-        value(if matches!(cause, InvalidLockSet::Mode { .. }) { "mode" } else { "also" }, &cause)
-    })
+fn locks(
+    key: ResourceName,
+    mode: LockMode,
+    also: Option<&str>,
+    any: Option<&str>,
+) -> Result<LockSet, LineFault> {
+    if also.is_none() && any.is_none() {
+        return Ok(LockSet::one(key, mode));
+    }
+    let mut names = vec![key];
+    for raw in also.into_iter().flat_map(|also| also.split(',')) {
+        names.push(ResourceName::parse(&text("also", raw)?).map_err(at("also"))?);
+    }
+    LockSet::asked(names, mode, any.map(|raw| whole("any", raw)).transpose()?)
+        .map_err(|cause| value(locks_field(&cause, ["mode", "also"]), &cause))
 }
 
 fn release(key: ResourceName, mut fields: LineFields<'_>) -> Result<ParsedRequest, LineFault> {

@@ -1,6 +1,6 @@
 //! Parses a response line, for clients. Unknown fields are ignored, because a later release may add some.
 
-use super::LINE_BYTES_MAX;
+use super::GRANT_LINE_BYTES_MAX;
 use super::answer::{Answer, At, Ended, Outcome, Welcome};
 use super::coding::from_base64;
 use super::fields::{split, take_tag, text, whole};
@@ -41,7 +41,7 @@ impl Answer {
 /// Splits a line into its first letter, the rest, and its tag.
 pub(super) fn begin(bytes: &[u8]) -> Result<(&str, &str, Option<Tag>), BadAnswer> {
     let bytes = bytes.strip_suffix(b"\r").unwrap_or(bytes);
-    if bytes.len() > LINE_BYTES_MAX {
+    if bytes.len() > GRANT_LINE_BYTES_MAX {
         return Err(bad("the end of the line"));
     }
     let line = str::from_utf8(bytes).map_err(|_| bad("text"))?;
@@ -91,6 +91,7 @@ pub(super) fn outcome(
             acquired: true,
             lease_id: named.text("lease")?,
             fencing_token: named.number("token")?,
+            resources: named.list("resources")?,
             mode: named.text_if("mode")?,
             fence_epoch: named.number_if("epoch")?,
             remaining_ms: named.number("ttl_ms")?,
@@ -162,6 +163,11 @@ impl<'a> Named<'a> {
 
     pub(super) fn text(&self, name: &'static str) -> Result<String, BadAnswer> {
         self.text_if(name)?.ok_or(bad(name))
+    }
+
+    fn list(&self, name: &'static str) -> Result<Vec<String>, BadAnswer> {
+        let items = self.raw(name).into_iter().flat_map(|raw| raw.split(','));
+        items.map(|raw| text(name, raw).map(String::from).map_err(|_| bad(name))).collect()
     }
 
     pub(super) fn number_if(&self, name: &'static str) -> Result<Option<u64>, BadAnswer> {

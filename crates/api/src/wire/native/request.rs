@@ -64,7 +64,7 @@ impl Op {
         match self {
             Self::Acquire => {
                 "A <key> <lease_s or -> <wait_s> [req=<id>] [owner=<id>] [delay=<s>] [meta=<base64url>] \
-                 [mode=shared or permits=<k>/<n> or also=<key>,<key>] [every=<s> attempts=<n> or at_least=<s>] \
+                 [mode=shared or permits=<k>/<n> or any=<n> also=<key>,<key>] [every=<s> attempts=<n> or at_least=<s>] \
                  [session=<id> secret=<secret>] [#<n>]"
             }
             Self::Renew => "N <key> <lease_id> [lease_s] [#<n>]",
@@ -346,6 +346,9 @@ impl Writer<'_> {
             LockMode::Exclusive => {}
             LockMode::Shared => self.word("mode=shared"),
             LockMode::Permits(permits) => self.word(&format!("permits={permits}")),
+        }
+        if acquire.locks.pool().is_some() {
+            self.word(&format!("any={}", acquire.locks.count()));
         }
         let others = acquire.locks.resources().iter().filter(|name| **name != acquire.key);
         for (number, name) in others.enumerate() {

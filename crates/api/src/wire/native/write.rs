@@ -8,10 +8,11 @@ use crate::wire::code::{Applied, Code};
 use crate::wire::problem::Problem;
 use crate::wire::session_body::SessionGrant;
 use crate::wire::view::ListedBody;
+use std::borrow::Borrow;
 
 /// The fields of a grant's line. They are borrowed, so that a server can write the line without an allocation.
 #[derive(Clone, Copy, Debug)]
-pub struct GrantLine<'a> {
+pub struct GrantLine<'a, Name> {
     /// The lease's fencing token.
     pub fencing_token: u64,
     /// The text of the lease id.
@@ -26,6 +27,8 @@ pub struct GrantLine<'a> {
     pub fence_epoch: Option<u64>,
     /// Whether the grant was answered before.
     pub repeated: bool,
+    /// What the lease has got of a pool.
+    pub resources: &'a [Name],
 }
 
 impl Answer {
@@ -48,7 +51,7 @@ impl Answer {
     }
 }
 
-impl GrantLine<'_> {
+impl<Name: Borrow<str>> GrantLine<'_, Name> {
     /// Appends the line and its line break, as an [`Answer`] with [`Outcome::Granted`] does. A grant in a session has further fields.
     pub fn write_in(
         &self,
@@ -72,6 +75,10 @@ impl GrantLine<'_> {
         text_if(out, "mode", self.mode);
         number_if(out, "epoch", self.fence_epoch);
         flag(out, "repeated", self.repeated);
+        for (number, name) in self.resources.iter().enumerate() {
+            out.extend_from_slice(if number == 0 { b" resources=" } else { b"," });
+            coding::encode(name.borrow(), out);
+        }
     }
 }
 
@@ -134,6 +141,7 @@ impl Outcome {
                 mode: grant.mode.as_deref(),
                 fence_epoch: grant.fence_epoch,
                 repeated: grant.repeated,
+                resources: &grant.resources,
             }
             .write_fields(out),
             Self::Released(body) => flag(out, "already", body.already),

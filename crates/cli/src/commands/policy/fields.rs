@@ -25,7 +25,7 @@ const FIELDS: [(&str, &str); 26] = [
     ("waitersMax", "waiters in the cluster"),
     ("waitersPerNamespaceMax", "waiters in one namespace"),
     ("waitersPerCallerMax", "waiters of one authenticated caller"),
-    ("waitersPerResourceMax", "waiters for one resource"),
+    ("waitersPerResourceMax", "waiters for one resource, or for one list of a pool"),
     ("requestsPerSecondPerCallerMax", "one caller's acquires and reads a second; 0 is no limit"),
     ("sessionsMax", "native, etcd and ZooKeeper sessions"),
     ("keyLifeMsMax", "longest TTL of a Redis key or an etcd lease"),

@@ -214,7 +214,9 @@ pub(super) fn waiters(body: QueueBody) -> Vec<Waiter> {
         left_ms: waiter.wait_remaining_ms,
         attached: waiter.attached,
         wants: match waiter.resource_count {
-            Some(count) => format!("{count} resources"),
+            Some(count) => {
+                waiter.any.map_or_else(|| format!("{count} resources"), |any| format!("any {any} of {count}"))
+            }
             None => clean(
                 &kinds::mode(waiter.mode.as_deref(), waiter.permits, waiter.permits_of).unwrap_or_default(),
             ),

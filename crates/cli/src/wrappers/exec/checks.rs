@@ -16,7 +16,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// Refuses an exclusive lock if an outer `kunci exec` holds the same resource shared or with permits. The request would wait for
 /// that outer lock forever, and all later requests would wait behind it.
 pub(super) async fn no_upgrade(calls: &Calls, locks: &LockSet) -> Result<(), Failure> {
-    for resource in locks.resources() {
+    // Of a pool, the request may get other members.
+    for resource in locks.resources().iter().filter(|_| locks.count() == locks.resources().len()) {
         // The environment alone doesn't prove it: that lock may have ended, or belong to another cluster.
         if locks.mode().is_exclusive()
             && epoch_around(resource.as_str()).is_some()

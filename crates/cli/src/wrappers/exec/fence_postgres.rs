@@ -8,7 +8,7 @@ pub(super) const VARIABLE: &str = "PGOPTIONS";
 
 /// The inherited `PGOPTIONS`, or an error if the options for these locks can't be added.
 pub(super) fn inherited(locks: &LockSet) -> Result<String, Failure> {
-    if locks.is_several() {
+    if locks.count() > 1 {
         return Err(Failure::usage(
             "--fence-postgres passes one resource, found several: leave it out, and set kunci.resource and kunci.token \
              in each transaction",

@@ -4,7 +4,7 @@ use crate::records::command::{Acquire, LeaseLasts, RequestIdFrom};
 use crate::records::event::ResourceChange;
 use crate::records::feature_level::FeatureLevel;
 use crate::records::outcome::OutcomeRecord;
-use crate::records::reply::{AcquireRefusal, AcquireReply, Repeated};
+use crate::records::reply::{AcquireRefusal, AcquireReply, Grant, Repeated};
 use crate::records::request::{Attachment, LeaseTerms, RequestRecord, Returnable, Waiter, WaiterRole};
 use crate::records::request_key::RequestKey;
 use crate::rules::effects::Effects;
@@ -25,12 +25,15 @@ impl LockTable {
             return AcquireReply::Refused(AcquireRefusal::Session(fault));
         }
         let request = RequestKey::new(&acquire.caller, &acquire.request_id);
-        let is_repeated =
-            |terms: &LeaseTerms| terms.locks == acquire.locks && terms.arguments == acquire.fingerprint();
+        #[cfg(kunci_inject)]
+        self.forget_pool_lease(&request);
+        let is_repeated = |terms: &LeaseTerms| {
+            acquire.locks.allows(&terms.locks) && terms.arguments == acquire.fingerprint()
+        };
         match self.store.request(&request) {
             Some(record) if !is_repeated(record.terms()) => match record.waiter() {
                 _ if !self.repeats_moved(record.terms().arguments, acquire)
-                    || record.terms().locks != acquire.locks =>
+                    || !acquire.locks.allows(&record.terms().locks) =>
                 {
                     AcquireReply::Refused(AcquireRefusal::RequestIdReused)
                 }
@@ -119,6 +122,7 @@ impl LockTable {
             self.join_queues(effects, acquire, terms, wait_ms);
             AcquireReply::Queued
         } else {
+            let terms = self.terms_in_turn(terms);
             self.check_room_for_lease(&acquire.caller, &terms).map_err(AcquireRefusal::OverLimit)?;
             let beginning = LeaseBeginning::Acquired { attempt: acquire.attempt, waited_since: None };
             let grant = self.begin_lease(effects, terms, beginning);
@@ -127,7 +131,13 @@ impl LockTable {
             }
             AcquireReply::Granted(grant)
         };
-        acquire.locks.resources().iter().for_each(|resource| self.check_resource(resource));
+        let changed = match &reply {
+            AcquireReply::Granted(Grant { chosen: Some(members), .. }) => members,
+            AcquireReply::Granted(_) | AcquireReply::Queued | AcquireReply::Refused(_) => {
+                &acquire.locks.resources()[..acquire.locks.count()]
+            }
+        };
+        changed.iter().for_each(|resource| self.check_resource(resource));
         Ok(reply)
     }
 

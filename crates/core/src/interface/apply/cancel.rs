@@ -21,7 +21,11 @@ impl LockTable {
     ) -> CancelReply {
         let request = RequestKey::new(&cancel.caller, &cancel.request_id);
         match self.store.request(&request) {
-            Some(record) if !record.terms().locks.resources().contains(&cancel.resource) => {
+            // The lease of a pool no longer has every name by which its client knows the request.
+            Some(record)
+                if record.terms().locks.chosen_members().is_none()
+                    && !record.terms().locks.resources().contains(&cancel.resource) =>
+            {
                 CancelReply::RequestIdReused
             }
             Some(RequestRecord::Waiting(waiter)) => {

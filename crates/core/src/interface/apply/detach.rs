@@ -30,9 +30,14 @@ impl LockTable {
         }
     }
 
-    /// The waiter's position in its queue, from 1. For a waiter in several queues, the largest of its positions.
+    /// The waiter's position in its queue, from 1. For a waiter in several queues, the largest of its positions. For that of a pool,
+    /// its position among those with the same list.
     fn position(&self, waiter: &Waiter) -> u64 {
-        let queues = waiter.terms.locks.resources().iter().filter_map(|resource| self.store.queue(resource));
-        queues.map(|queue| queue.all.range(..=waiter.place).count() as u64).max().unwrap_or(0)
+        let locks = &waiter.terms.locks;
+        if let Some(pool) = locks.pool() {
+            return self.store.index().queues.position_in_pool(pool, waiter.place);
+        }
+        let queues = locks.resources().iter().filter_map(|resource| self.store.queue(resource));
+        queues.map(|queue| queue.position(waiter.place)).max().unwrap_or(0)
     }
 }

@@ -1,6 +1,7 @@
 //! Encodes and decodes the basic types, such as names, owners and modes.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
+use alloc::vec::Vec;
 use kunci_types::{
     Attempt, Caller, CallerName, CloseFor, ClosureId, ClusterTime, FencingToken, KeyValue, LeaseId,
     LockDelay, LockMode, LockSet, Metadata, Owner, Permits, Reason, ResourceName, ResourceScope, Revision,
@@ -11,6 +12,9 @@ const EXCLUSIVE: u8 = 0;
 const SHARED: u8 = 1;
 const PERMITS: u8 = 2;
 const SEVERAL: u8 = 3;
+/// These two exist only from feature level 9.
+const ANY_OF_POOL: u8 = 4;
+const CHOSEN_OF_POOL: u8 = 5;
 
 /// Added to the form of a value whose tag follows.
 const HAS_TAG: u8 = 128;
@@ -18,8 +22,13 @@ const HAS_TAG: u8 = 128;
 impl ByteWriter {
     pub(crate) fn locks(&mut self, locks: &LockSet) {
         match locks.mode() {
-            LockMode::Exclusive if locks.is_several() => {
-                self.u8(SEVERAL);
+            LockMode::Exclusive if locks.pool().is_some() => {
+                self.u8(ANY_OF_POOL);
+                self.u64(locks.count() as u64);
+                self.count(locks.resources().len());
+            }
+            LockMode::Exclusive if locks.is_several() || locks.is_of_pool() => {
+                self.u8(if locks.is_of_pool() { CHOSEN_OF_POOL } else { SEVERAL });
                 self.count(locks.resources().len());
             }
             LockMode::Exclusive => self.u8(EXCLUSIVE),
@@ -104,14 +113,27 @@ impl ByteReader<'_> {
                 )
             }
             SEVERAL => {
-                let resources = self.list("resources", Self::resource)?;
-                let (found, is_sorted) = (resources.len() as u64, resources.is_sorted());
-                let locks = LockSet::several(resources).ok().filter(|locks| locks.is_several() && is_sorted);
-                return locks.ok_or(DecodeError::Meaningless { what: "a list of resources", found });
+                return self.lock_list(|names| LockSet::several(names).ok().filter(LockSet::is_several));
+            }
+            CHOSEN_OF_POOL => return self.lock_list(|names| LockSet::chosen(names).ok()),
+            ANY_OF_POOL => {
+                let count = self.u64("count of a pool")?;
+                return self.lock_list(|names| LockSet::any(names, count).ok());
             }
             found => return Err(DecodeError::Meaningless { what: "mode", found: found.into() }),
         };
         Ok(LockSet::one(self.resource()?, mode))
+    }
+
+    fn lock_list(
+        &mut self,
+        of: impl FnOnce(Vec<ResourceName>) -> Option<LockSet>,
+    ) -> Result<LockSet, DecodeError> {
+        let resources = self.list("resources", Self::resource)?;
+        let (found, is_sorted) = (resources.len() as u64, resources.is_sorted());
+        of(resources)
+            .filter(|_| is_sorted)
+            .ok_or(DecodeError::Meaningless { what: "a list of resources", found })
     }
 
     pub(crate) fn scope(&mut self) -> Result<ResourceScope, DecodeError> {

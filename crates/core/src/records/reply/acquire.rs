@@ -4,10 +4,11 @@ use crate::records::job::JobRefusal;
 use crate::records::obstacle::{Obstacle, OverLimit};
 use crate::records::repeated::Repeated;
 use crate::records::session::GrantInSession;
+use alloc::sync::Arc;
 use kunci_types::{FencingToken, LeaseEnd, LeaseId, LockMode, OutOfPolicy, ResourceName, SessionFault};
 
 /// A lease that is current.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
     /// The only proof of ownership.
     pub lease_id: LeaseId,
@@ -26,6 +27,8 @@ pub struct Grant {
     pub repeated: Repeated,
     /// What a lease in a session has besides.
     pub session: Option<GrantInSession>,
+    /// The resources that it has got of a pool, in order of name.
+    pub chosen: Option<Arc<[ResourceName]>>,
 }
 
 /// The answer to an acquire.

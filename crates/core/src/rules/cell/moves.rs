@@ -16,8 +16,10 @@ use crate::rules::wait::WaitFailure;
 use crate::state::store::usage::UsageOf;
 use crate::state::table::LockTable;
 use crate::state::view::View;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::vec::Vec;
+use core::ops::Bound;
 use kunci_types::{ClosureId, ClusterTime, ResourceName, Revision, SlotRange};
 
 impl LockTable {
@@ -82,10 +84,13 @@ impl LockTable {
 
     pub(super) fn drain(&mut self, effects: &mut Effects, shard: Shard, to: CellNumber) {
         self.add_cell_event(effects, Revision::ZERO, (CellStep::Drained, to), Some(&shard));
-        let queues = self.store.index().queues.range(ResourceName::from_log(&shard.namespace)..);
+        let queues = self.store.index().queues.iter_from(Bound::Included(&shard.namespace));
         let queues = queues.take_while(|(name, _)| name.as_str().starts_with(&shard.namespace));
         let queues = queues.filter(|(name, _)| shard.contains(name));
-        let waiting: Vec<_> = queues.flat_map(|(_, queue)| queue.all.values().cloned()).collect();
+        let mut seen = BTreeSet::new();
+        let waiting = queues.flat_map(|(_, queue)| queue.in_order());
+        let waiting = waiting.filter(|terms| terms.locks.pool().is_none() || seen.insert(&terms.request));
+        let waiting: Vec<_> = waiting.cloned().collect();
         self.change_federation(|view| {
             view.moves.push(Move { shard, to, phase: MovePhase::Draining, live: None });
         });

@@ -56,7 +56,7 @@ impl LockTable {
     ) -> BTreeSet<ResourceName> {
         let index = self.store.index();
         if self.feature_level() < FeatureLevel::ONE_LOCK_PER_NAME
-            || (index.queues.is_empty() && index.tree.gated.is_empty())
+            || (index.queues.count() == 0 && index.tree.gated.is_empty())
         {
             return BTreeSet::new();
         }
@@ -64,7 +64,7 @@ impl LockTable {
         let locks =
             parents.flat_map(|lock| [Some(lock), lock.strip_suffix("/read"), lock.strip_suffix("/write")]);
         let is_awaited =
-            |lock: &&str| index.queues.contains_key(*lock) || index.tree.gated.contains_key(*lock);
+            |lock: &&str| index.queues.get(lock).is_some() || index.tree.gated.contains_key(*lock);
         locks.flatten().filter(is_awaited).map(ResourceName::from_log).collect()
     }
 }

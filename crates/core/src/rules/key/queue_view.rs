@@ -99,6 +99,7 @@ impl View<'_> {
             owner: key.owner.clone(),
             mode: if is_exclusive(key) { LockMode::Exclusive } else { LockMode::Shared },
             resource_count: 1,
+            pool: None,
             position: 0,
             waited_ms: self.held_key(key).held_ms,
             wait_remaining_ms: WITHOUT_END_MS,

@@ -68,7 +68,7 @@ impl LockTable {
 
     /// Serves the queues of a namespace whose records are no longer frozen.
     pub(crate) fn resume(&mut self, effects: &mut Effects, namespace: &str) {
-        let first = self.store.index().queues.range(ResourceName::from_log(namespace)..).next();
+        let first = self.store.index().queues.iter_from(core::ops::Bound::Included(namespace)).next();
         if first.is_some_and(|(name, _)| name.as_str().starts_with(namespace)) {
             self.begin_return_period();
             self.hand_off_from(effects, namespace);

@@ -3,9 +3,11 @@
 use crate::records::holding::{Holding, Holdings};
 use crate::records::request::Waiter;
 use crate::rules::status::merge;
+use crate::state::store::Queue;
 use crate::state::table::LockTable;
 use alloc::format;
 use alloc::vec::Vec;
+use core::ops::Bound;
 use kunci_types::ResourceName;
 
 /// Passing over this many names costs as much as handling one record.
@@ -57,7 +59,7 @@ impl LockTable {
     }
 
     fn names_from(&self, from: &str) -> impl Iterator<Item = &ResourceName> + use<'_> {
-        let queues = self.store.index().queues.range(ResourceName::from_log(from)..);
+        let queues = self.store.index().queues.iter_from(Bound::Included(from));
         let in_use = merge(self.store.records().occupied_from(from).peekable(), queues.peekable());
         let (mut in_use, mut jobs) = (
             in_use.map(|(name, ..)| name).peekable(),
@@ -84,7 +86,7 @@ impl LockTable {
     }
 
     pub(crate) fn waiters_at(&self, name: &ResourceName) -> impl Iterator<Item = &Waiter> {
-        let queued = self.store.queue(name).into_iter().flat_map(|queue| queue.all.values());
+        let queued = self.store.queue(name).into_iter().flat_map(Queue::in_order);
         queued.filter_map(|terms| self.store.waiter(&terms.request))
     }
 }

@@ -4,7 +4,7 @@ use crate::records::cell::Shard;
 use crate::records::outcome::NamespaceBucket;
 use crate::state::store::usage::UsageOf;
 use crate::state::table::LockTable;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use kunci_types::{ResourceName, slot_of};
 
@@ -80,9 +80,11 @@ impl LockTable {
                     self.holdings_at(&name).map(|holding| &holding.terms).inspect(|_| survey.locks += 1);
                 let waiting =
                     self.waiters_at(&name).map(|waiter| &waiter.terms).inspect(|_| survey.waiters += 1);
+                let mut pools = BTreeSet::new();
                 for terms in held.chain(waiting) {
                     survey.has_several |= terms.locks.is_several();
-                    is_obstacle |= shard.divides(terms.locks.resources());
+                    is_obstacle |= terms.locks.pool().is_none_or(|pool| pools.insert(pool))
+                        && shard.divides(terms.locks.resources());
                 }
             }
             if is_obstacle && survey.obstacles.len() < OBSTACLES_MAX {

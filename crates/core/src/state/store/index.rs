@@ -4,25 +4,23 @@
 
 use super::deadlines::Deadlines;
 use super::key_index::KeyIndex;
+use super::queue_index::QueueIndex;
 use super::session_index::SessionIndex;
 use super::tree_index::TreeIndex;
 use super::usage::{Delta, KeyUsage, Usage};
 use crate::records::holding::Holding;
 use crate::records::key::record::{KeyEnd, KeyRecord};
 use crate::records::request::{LeaseTerms, RequestRecord, Waiter};
-use crate::records::request_key::RequestKey;
 use crate::records::session_record::{SessionKind, SessionRecord};
 use crate::records::znode::Znode;
-use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::mem::discriminant;
-use kunci_types::{ClusterTime, FencingToken, LeaseId, LockMode, ResourceName, Revision};
+use kunci_types::{ClusterTime, FencingToken, LeaseId, ResourceName, Revision};
 use triomphe::Arc;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Index {
-    /// Resources with waiters; no empty queue is kept.
-    pub(crate) queues: BTreeMap<ResourceName, Queue>,
+    pub(crate) queues: QueueIndex,
     /// When each waiter must be checked, in order of place.
     pub(crate) waits: BTreeMap<(ClusterTime, Revision), Arc<LeaseTerms>>,
     /// When each holding ends, and each key that has a time of its own, with its first resource.
@@ -35,27 +33,6 @@ pub(crate) struct Index {
     pub(crate) sessions: SessionIndex,
     pub(crate) tree: TreeIndex,
     pub(crate) usage: Usage,
-}
-
-/// The waiters of one resource by place.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Queue {
-    pub(crate) all: BTreeMap<Revision, Arc<LeaseTerms>>,
-    /// Waiters with an open call. Only these are granted the resource.
-    pub(crate) attached: BTreeMap<Revision, Arc<LeaseTerms>>,
-    /// The modes of the waiters that aren't exclusive. They all are compatible with each other.
-    pub(crate) joint_modes: BTreeMap<Revision, LockMode>,
-}
-
-impl Queue {
-    /// The waiter that is served next.
-    pub(crate) fn head(&self) -> Option<&RequestKey> {
-        #[cfg(kunci_inject)]
-        if crate::injected::is(crate::injected::Bug::LastFirst) {
-            return self.attached.values().next_back().map(|terms| &terms.request);
-        }
-        self.attached.values().next().map(|terms| &terms.request)
-    }
 }
 
 impl Index {
@@ -128,27 +105,17 @@ impl Index {
         }
     }
 
-    pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {
+    /// `is_leased` says whether a resource has an exclusive lease or delay.
+    pub(super) fn request(
+        &mut self,
+        record: &RequestRecord,
+        delta: Delta,
+        is_leased: impl Fn(&ResourceName) -> bool,
+    ) {
         self.usage.request(record, delta);
         let Some(waiter @ Waiter { terms, place, .. }) = record.waiter() else { return };
         self.sessions.waiter(waiter, delta);
         delta.set(&mut self.waits, (waiter.due(), *place), terms);
-        for resource in terms.locks.resources() {
-            let mut entry = match self.queues.entry(resource.clone()) {
-                Entry::Occupied(entry) => entry,
-                Entry::Vacant(entry) => entry.insert_entry(Queue::default()),
-            };
-            let queue = entry.get_mut();
-            delta.set(&mut queue.all, *place, terms);
-            if waiter.attempt().is_some() {
-                delta.set(&mut queue.attached, *place, terms);
-            }
-            if !terms.locks.mode().is_exclusive() {
-                delta.set(&mut queue.joint_modes, *place, &terms.locks.mode());
-            }
-            if queue.all.is_empty() {
-                entry.remove();
-            }
-        }
+        self.queues.waiter(waiter, delta, is_leased);
     }
 }

@@ -45,7 +45,7 @@ pub(crate) struct Usage {
     cancels: SharedUsage,
 }
 
-/// Counts of leases, waiters or sessions. A lease or waiter with several resources counts once for each resource.
+/// Counts of leases, waiters or sessions. A lease or waiter with several resources counts once for each that it holds or needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LockUsage {
     pub(crate) total: u64,
@@ -165,7 +165,7 @@ impl Usage {
 
 impl LockUsage {
     fn count(&mut self, terms: &LeaseTerms, source: Option<ClientNetwork>, delta: Delta) {
-        for resource in terms.locks.resources() {
+        for resource in terms.counted_resources() {
             self.count_namespace(resource, delta);
             self.count_client(source, terms.request.proven_caller(), delta);
         }

@@ -103,8 +103,9 @@ fn acquire(words: &[&str], names: &mut Names) -> Acquire {
         None if words.contains(&"shared") => LockMode::Shared,
         None => LockMode::Exclusive,
     };
+    let any = option(words, "any").map(|count| count.parse().expect("a count"));
     Acquire {
-        locks: LockSet::new(words[0].split(',').map(resource).collect(), mode).expect("locks"),
+        locks: LockSet::asked(words[0].split(',').map(resource).collect(), mode, any).expect("locks"),
         caller,
         owner,
         lasts: if words.contains(&"until-released") { LeaseLasts::UntilReleased } else { LeaseLasts::ForTtl },

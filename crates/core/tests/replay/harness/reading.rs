@@ -72,7 +72,8 @@ fn waiter(view: &WaiterView) -> String {
     let attached = if view.attached { "attached" } else { "detached" };
     let mode = show_mode(view.mode);
     let several = field("resources", (view.resource_count != 1).then_some(view.resource_count));
-    format!("{position} {owner} waited={waited_ms} left={wait_remaining_ms} {attached}{mode}{several}")
+    let pool = view.pool.map(|need| format!(" any={} ready={}", need.any, need.ready)).unwrap_or_default();
+    format!("{position} {owner} waited={waited_ms} left={wait_remaining_ms} {attached}{mode}{several}{pool}")
 }
 
 fn status(status: &ResourceStatus) -> String {

@@ -183,12 +183,17 @@ fn cancel(reply: &CancelReply, names: &Names) -> String {
 
 fn show_grant(grant: &Grant, names: &Names) -> String {
     assert!(grant.remaining_ms > 0, "no grant is over when it is answered");
+    let chosen = grant
+        .chosen
+        .as_deref()
+        .map(|names| names.iter().map(ToString::to_string).collect::<Vec<_>>().join(","));
     format!(
-        "granted token={} lease={} left={} ttl={}{}{}{}{}",
+        "granted token={} lease={} left={} ttl={}{}{}{}{}{}",
         grant.token,
         names.of_lease(&grant.lease_id),
         grant.remaining_ms,
         grant.ttl_ms,
+        field("got", chosen),
         show_mode(grant.mode),
         epoch(grant.fence_epoch, grant.token),
         grant

@@ -41,7 +41,7 @@ impl<S: ClientStream> Connection<'_, S> {
             if !may_go_on {
                 break;
             }
-            let Some(came) = self.lines.next() else {
+            let Some(came) = self.lines.next(|| self.memory.has_room_for_pool()) else {
                 self.is_drained = true;
                 break;
             };

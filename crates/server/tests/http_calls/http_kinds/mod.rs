@@ -101,6 +101,28 @@ async fn permits_add_up_and_another_total_is_refused() {
 }
 
 #[virtual_time::test]
+async fn any_of_a_pool_is_granted_through_followers_and_a_retry_gets_the_same() {
+    let [_leader, node, other] = three().await;
+    let pool = |any: u64| json!({"resources": ["c", "b", "a"], "any": any});
+    let holder = node.acquire("a", "holder").await;
+    let first = ask(&node, "/acquire", "first", json!({"resources": ["a", "b"], "any": 1})).await;
+    assert_eq!(first.body["resources"], json!(["b"]));
+    let mut waiter = wait(&other, "/acquire", pool(2)).await;
+    node.attached("c", 1).await;
+    has(&node.get("/locks/c").await.body["nextWaiter"], &json!({"resourceCount": 3, "any": 2, "ready": 1}));
+    has(&node.acquire("c", "late").await.body, &json!({"code": "waiters_ahead"}));
+
+    node.release("a", &holder).await;
+
+    assert_eq!(waiter.reply().await.body["resources"], json!(["a", "c"]));
+    let retry = json!({"resources": ["b", "a"], "any": 1, "requestId": first.body["requestId"]});
+    has(&ask(&other, "/acquire", "first", retry).await.body, &json!({"resources": ["b"], "repeated": true}));
+    for any in [0, 4] {
+        has(&ask(&node, "/acquire", "w", pool(any)).await.body, &json!({"field": "any"}));
+    }
+}
+
+#[virtual_time::test]
 async fn several_locks_are_taken_transferred_and_released_as_one_through_followers() {
     let [leader, node, other] = three().await;
     let both = || json!({"resources": ["b", "a"]});

@@ -8,7 +8,7 @@ from .._bases import _BaseClient
 from .._blocks import AsyncLockBlock, refuse_bare_decorator
 from .._engine.refusals import unless_taken
 from .._http import reads
-from .._options import Duration, LockOptions, Wait, want, want_all, want_to_lead
+from .._options import Duration, LockOptions, Wait, want, want_all, want_any, want_to_lead
 from .._status import Listing, Status
 from .._transferred import Transferred
 from .._watch import AsyncWatch, establish_async
@@ -124,6 +124,54 @@ class AsyncClient(_BaseClient):
     ) -> AsyncHeldLock | None:
         """Takes the lock of `acquire_all` if each resource is free, or else returns `None`."""
         job = self._core.acquire(want_all(resources, Wait.TRY, options, request_id))
+        with unless_taken():
+            return await take(job)
+        return None
+
+    def lock_any(
+        self,
+        resources: Iterable[str],
+        count: int = 1,
+        *,
+        wait: Duration | None = None,
+        request_id: str | None = None,
+        **options: Unpack[LockOptions],
+    ) -> AsyncLockBlock[AsyncHeldLock]:
+        """Holds the lock of `acquire_any` during an `async with` block, as `lock` does."""
+        refuse_bare_decorator(resources)
+        return AsyncLockBlock(
+            lambda: self.acquire_any(resources, count, wait=wait, request_id=request_id, **options)
+        )
+
+    async def acquire_any(
+        self,
+        resources: Iterable[str],
+        count: int = 1,
+        *,
+        wait: Duration | None = None,
+        request_id: str | None = None,
+        **options: Unpack[LockOptions],
+    ) -> AsyncHeldLock:
+        """Waits for any `count` of 1 to 256 different resources, which are a pool.
+
+        The lock's `resources` say which it has got, and `resource` is the first of them. Requests
+        are served in order of arrival, and a closed member is passed over.
+
+        Arguments and errors are those of `acquire`. The names must fit a request of 64 KiB.
+        """
+        wanted = want_any(resources, count, wait, options, request_id)
+        return await take(self._core.acquire(wanted))
+
+    async def try_acquire_any(
+        self,
+        resources: Iterable[str],
+        count: int = 1,
+        *,
+        request_id: str | None = None,
+        **options: Unpack[LockOptions],
+    ) -> AsyncHeldLock | None:
+        """Takes the lock of `acquire_any` if enough members are free, or else returns `None`."""
+        job = self._core.acquire(want_any(resources, count, Wait.TRY, options, request_id))
         with unless_taken():
             return await take(job)
         return None

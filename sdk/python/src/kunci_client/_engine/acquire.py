@@ -194,7 +194,11 @@ def _suits_session(wanted: Wanted, engine: Engine) -> bool:
         return True
     # Names that fit a line only without a session are locked without one.
     request = _line(wanted, _LONGEST_WAIT, new_request_id(), engine, wire.LONGEST_PROOF)
-    return request.bytes_max() <= wire.LINE_BYTES_MAX
+    return request.bytes_max() <= _line_bytes_max(wanted)
+
+
+def _line_bytes_max(wanted: Wanted) -> int:
+    return wire.POOL_LINE_BYTES_MAX if wanted.any else wire.LINE_BYTES_MAX
 
 
 def _line(
@@ -209,6 +213,7 @@ def _line(
         delay_ms=wanted.lock_delay // MS,
         mode=wanted.mode,
         also=wanted.also,
+        count=wanted.any,
         metadata=wanted.metadata,
         schedule=wanted.schedule,
         proof=proof,
@@ -275,9 +280,9 @@ class _Request:
             raise LeaseEnded(earlier.facts.loss)
         wait = self._wait_left(cell)
         request = _line(wanted, wait, self._id, engine, session.proof if session else None)
-        if wanted.also and (size := request.bytes_max()) > wire.LINE_BYTES_MAX:
+        if wanted.also and (size := request.bytes_max()) > _line_bytes_max(wanted):
             raise Invalid(
-                f"the names make a request of {size} bytes, and {wire.LINE_BYTES_MAX} fit: "
+                f"the names make a request of {size} bytes, and {_line_bytes_max(wanted)} fit: "
                 "use fewer or shorter names, or less metadata"
             )
         retries = Retries(engine.retry_timeout)
@@ -289,11 +294,12 @@ class _Request:
                 grant = self._grant_in(decision.outcome, cell, retries.certainty)
                 if not session:
                     return await self._hand_out(grant, decision.sent_at, cell)
-                kept = cell.keeper.keep_in(session, wanted, grant, decision.sent_at)
+                granted = wanted.narrowed_to(grant.members)
+                kept = cell.keeper.keep_in(session, granted, grant, decision.sent_at)
                 if isinstance(kept, Lease):
                     return kept
                 if isinstance(kept, Loss):
-                    engine.discard_grant(cell, wanted, grant, session)
+                    engine.discard_grant(cell, granted, grant, session)
                     raise LeaseEnded(kept)
                 # A keep doesn't show that the grant has lasted, so the request is then repeated.
                 retries.note_unknown()
@@ -335,7 +341,7 @@ class _Request:
         return decision
 
     async def _hand_out(self, grant: wire.Granted, sent_at: int, cell: Cell) -> Lease:
-        wanted, engine = self._wanted, self._engine
+        wanted, engine = self._wanted.narrowed_to(grant.members), self._engine
         term, timing = Term(sent_at, grant.ttl_ms * MS), wanted.timing
         # The client doesn't know when the lease began during a wait, and a repeated answer may
         # leave little time. A renewal gives the lease its full time and an exact deadline.
@@ -374,7 +380,7 @@ class _Request:
             if self.session and (loss := session_ending(outcome)):
                 cell.keeper.lose_session(self.session, loss)
             raise error_of(outcome)
-        if not outcome.is_usable():
+        if not outcome.is_usable() or len(outcome.members) != self._wanted.any:
             raise astray()
         return outcome
 

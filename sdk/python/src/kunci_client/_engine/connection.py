@@ -151,7 +151,7 @@ class Connection(asyncio.BufferedProtocol):
             for line in lines:
                 if self.why_closed is None and (answer := wire.parse(line)):
                     self._receive(answer)
-            if len(self._unread) > wire.LINE_BYTES_MAX + len(b"\r"):
+            if len(self._unread) > wire.ANSWER_BYTES_MAX + len(b"\r"):
                 raise wire.BadAnswer("the end of the line")
         except wire.BadAnswer as error:
             self.close(f"{error}; check that the address is a kunci server's")

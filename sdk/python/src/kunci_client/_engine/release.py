@@ -90,7 +90,7 @@ async def cancel(
 
     async def release_grant(outcome: wire.Outcome) -> None:
         if isinstance(outcome, wire.Granted) and outcome.is_usable() and not wanted.request_id:
-            await release(links, wanted.resource, outcome, session)
+            await release(links, wanted.narrowed_to(outcome.members).resource, outcome, session)
 
     async def cancel_later() -> None:
         await release_grant(await retry_slowly(links, request, _is_answer))

@@ -32,7 +32,10 @@ impl<'a> ScenarioChecker<'a> {
                 let ttl = if step.field("ttl").is_none() { LONG_TTL } else { "" };
                 format!("{verb} {}={key}{fields}{ttl}", if verb == "all" { "keys" } else { "key" })
             }
-            [verb @ ("ends" | "leader" | "campaigns" | "state" | "release" | "transfer"), key] => {
+            [
+                verb @ ("ends" | "leader" | "campaigns" | "state" | "resources" | "release" | "transfer"),
+                key,
+            ] => {
                 format!("{verb} key={key}{fields}")
             }
             [verb @ ("drop" | "forgets" | "abandon" | "resigns" | "concludes"), key] => {

@@ -4,7 +4,7 @@ use super::paths::Path;
 use super::{Call, Delay, Lease, Reference, State, Terms, fence};
 use kunci_core::event::{ResourceChange, SpanOf};
 use kunci_core::reply::{AcquireReply, Grant, LeaseEnd, Repeated, WaitEnd};
-use kunci_types::{Attempt, LockMode, ResourceName};
+use kunci_types::{Attempt, LockMode, LockSet, ResourceName};
 use std::collections::VecDeque;
 
 impl Reference {
@@ -41,10 +41,18 @@ impl Reference {
                 let locks = &head.terms.locks;
                 let can_be_had = |name| self.fits(name, locks.mode()) && self.closure_over(name).is_none();
                 let is_first = |name| self.head(name).is_some_and(|first| first.place == head.place);
-                if !locks.resources().iter().all(can_be_had) {
+                if locks.pool().is_some() {
+                    let ready = self.ready(&head.terms);
+                    self.reach_if(
+                        ready.contains(&resource) && ready.len() < locks.count(),
+                        Path::PoolKeepsMember,
+                    );
+                    if !ready.contains(&resource) || ready.len() < locks.count() {
+                        break;
+                    }
+                } else if !locks.resources().iter().all(can_be_had) {
                     break;
-                }
-                if !locks.resources().iter().all(is_first) {
+                } else if !locks.resources().iter().all(is_first) {
                     self.reach(Path::SeveralNotFirstEverywhere);
                     break;
                 }
@@ -59,10 +67,43 @@ impl Reference {
                 self.reach_if(is_second, Path::SecondHead);
                 is_second = true;
                 let Call::Open { attempt, .. } = head.call else { panic!("a head is attached") };
-                let grant = self.grant(head.terms, attempt, Some(head.since));
+                let terms = self.chosen(&head.terms);
+                self.reach_if(locks.pool().is_some(), Path::PoolHandedOn);
+                left.extend(locks.resources().iter().filter(|name| !terms.is_on(name)).cloned());
+                let grant = self.grant(terms, attempt, Some(head.since));
                 self.answers.push((attempt, AcquireReply::Granted(grant), self.revision));
             }
         }
+    }
+
+    /// The members of a pool that are free, open and not needed by an earlier waiter.
+    pub(super) fn ready(&self, terms: &Terms) -> Vec<ResourceName> {
+        let is_ready = |name: &&ResourceName| {
+            self.holdings(name).is_empty()
+                && self.closure_over(name).is_none()
+                && self.head(name).is_none_or(|first| first.terms.request == terms.request)
+        };
+        terms.locks.resources().iter().filter(is_ready).cloned().collect()
+    }
+
+    /// The terms of a request's lease. Of a pool it gets the ready members from a place on that the revision picks.
+    pub(super) fn chosen(&self, terms: &Terms) -> Terms {
+        let (members, mut ready) = (terms.locks.resources(), self.ready(terms));
+        if terms.locks.pool().is_none() {
+            return terms.clone();
+        }
+        let fraction = (self.revision as u128 * 0x9E37_79B9_7F4A_7C15 % (1 << 64)) >> 32;
+        let start = &members[((fraction * members.len() as u128) >> 32) as usize];
+        ready.sort_by_key(|name| name < start);
+        ready.truncate(terms.locks.count());
+        self.reach_if(members.iter().any(|name| self.closure_over(name).is_some()), Path::PoolPassesClosed);
+        self.reach_if(
+            self.waiting().any(|other| {
+                other.terms.request != terms.request && members.iter().any(|name| other.terms.is_on(name))
+            }),
+            Path::PoolBesideWaiter,
+        );
+        Terms { locks: LockSet::chosen(ready).unwrap(), ..terms.clone() }
     }
 
     /// Serves every queue from the name `text` on. This does nothing to a queue whose resource hasn't changed.
@@ -108,6 +149,7 @@ impl Reference {
 
     pub(super) fn begin(&mut self, lease: Lease) -> Grant {
         self.record_mut(&lease.terms.request).state = State::Granted;
+        self.record_mut(&lease.terms.request).first = lease.terms.locks.first().clone();
         let grant = self.show(&lease, Repeated::No);
         self.granted.push(lease.clone());
         self.leases.push(lease);
@@ -124,6 +166,7 @@ impl Reference {
             ttl_ms: lease.terms.ttl,
             repeated,
             session: None,
+            chosen: lease.terms.locks.chosen_members().cloned(),
         }
     }
 

@@ -113,6 +113,9 @@ fn among<T: Clone + std::fmt::Debug + 'static>(values: &[T]) -> impl Strategy<Va
 fn locks() -> impl Strategy<Value = LockSet> {
     let permits = |count, total| LockMode::Permits(Permits::new(count, total).unwrap());
     let several = |numbers: Vec<usize>| LockSet::several(numbers.into_iter().map(name).collect()).unwrap();
+    let any = |(numbers, roll): (Vec<usize>, u64)| {
+        LockSet::any(numbers.iter().copied().map(name).collect(), 1 + roll % numbers.len() as u64).unwrap()
+    };
     let modes = among(&[LockMode::Shared, permits(1, 2), permits(1, 4)]);
     prop_oneof![
         4 => (0..3_usize).prop_map(|number| name(number).into()),
@@ -120,6 +123,7 @@ fn locks() -> impl Strategy<Value = LockSet> {
         4 => among(&[1, 1, 2, 3]).prop_map(move |count| LockSet::one(name(1), permits(count, 4))),
         1 => (0..3_usize, modes).prop_map(|(number, mode)| LockSet::one(name(number), mode)),
         4 => among(&[vec![0, 1], vec![0, 2], vec![1, 2], vec![0, 1, 2]]).prop_map(several),
+        4 => (among(&[vec![0], vec![0, 1], vec![0, 2], vec![1, 2], vec![0, 1, 2], vec![0, 1, 2]]), 0..6_u64).prop_map(any),
     ]
 }
 

@@ -174,7 +174,11 @@ impl Reference {
     }
 
     fn transfer_again(&mut self, record: &Record, transfer: &Transfer) -> Result<Grant, AcquireRefusal> {
-        if record.arguments != arguments(transfer) || !record.is_named_by(&transfer.resource) {
+        let is_named = match record.state {
+            State::Granted => record.locks.resources().contains(&transfer.resource),
+            _ => record.is_named_by(&transfer.resource),
+        };
+        if record.arguments != arguments(transfer) || !is_named {
             self.reach(Path::TransferReused);
             return Err(AcquireRefusal::RequestIdReused);
         }

@@ -9,7 +9,12 @@ use kunci_types::{Caller, LockSet, ResourceName};
 type Counted<'a> = (&'a ResourceName, &'a Caller, From);
 
 fn each(terms: &Terms, from: From) -> impl Iterator<Item = Counted<'_>> {
-    terms.locks.resources().iter().map(move |name| (name, &terms.caller, from.clone()))
+    terms
+        .locks
+        .resources()
+        .iter()
+        .take(terms.locks.count())
+        .map(move |name| (name, &terms.caller, from.clone()))
 }
 
 fn of_namespace(there: &[Counted<'_>], resource: &ResourceName) -> u64 {
@@ -18,7 +23,7 @@ fn of_namespace(there: &[Counted<'_>], resource: &ResourceName) -> u64 {
 
 fn caller_has_room(there: &[Counted<'_>], terms: &Terms, max: u64) -> bool {
     let of_caller = there.iter().filter(|(_, caller, _)| **caller == terms.caller).count();
-    terms.caller.proven().is_none() || (of_caller + terms.locks.resources().len()) as u64 <= max
+    terms.caller.proven().is_none() || (of_caller + terms.locks.count()) as u64 <= max
 }
 
 fn require(has_room: bool, limit: OverLimit) -> Result<(), OverLimit> {
@@ -48,13 +53,15 @@ impl Terms {
     pub(super) fn lease_bytes(&self) -> u64 {
         let mut bytes = 352 + self.request.byte_count() + self.owner.as_str().len();
         bytes += self.metadata.iter().map(|metadata| metadata.as_str().len()).sum::<usize>();
-        bytes += self.locks.resources().iter().map(|name| 416 + 3 * name.as_str().len()).sum::<usize>();
+        bytes += 416 * self.locks.count();
+        bytes += self.locks.resources().iter().map(|name| 3 * name.as_str().len()).sum::<usize>();
         bytes += if self.locks.mode().is_exclusive() { 0 } else { 1_152 };
         bytes as u64 + OUTCOME_BYTES
     }
 
     pub(super) fn waiter_bytes(&self) -> u64 {
-        self.lease_bytes() + 832 * self.locks.resources().len() as u64
+        let count = self.locks.resources().len() as u64;
+        self.lease_bytes() + self.locks.pool().map_or(832 * count, |_| 3 * 832 + 384 * count)
     }
 }
 
@@ -76,7 +83,7 @@ impl Reference {
         let requests = self.records.iter().filter(|record| record.arguments != Arguments::Unseen);
         let requests = requests.filter_map(|record| match &record.state {
             State::Waiting(waiting) => Some(waiting.terms.weighing(waiting.terms.waiter_bytes())),
-            _ => record.ended_at().map(|_| (record.locks.first(), &record.from, ended_bytes)),
+            _ => record.ended_at().map(|_| (&record.first, &record.from, ended_bytes)),
         });
         leases.chain(delays).chain(requests).collect()
     }
@@ -141,7 +148,7 @@ impl Reference {
         terms: &'a Terms,
         room: impl Fn(&[Counted<'_>], &ResourceName) -> bool,
     ) -> bool {
-        terms.locks.resources().iter().all(|resource| {
+        terms.locks.resources().iter().take(terms.locks.count()).all(|resource| {
             let others = each(terms, network(self.address)).filter(|(name, ..)| *name != resource);
             let has_room = room(&there.iter().cloned().chain(others).collect::<Vec<_>>(), resource);
             self.reach_if(!has_room && room(there, resource), Path::SeveralOverLimit);
@@ -173,7 +180,10 @@ impl Reference {
         let max = self.policy.waiters_per_caller_max;
         require(caller_has_room(&there, terms, max), OverLimit::WaitersOfCaller { max })?;
         let max = self.policy.waiters_per_resource_max;
-        let has_room = terms.locks.resources().iter().all(|name| self.queue_length(name) < max);
+        let has_room = match terms.locks.pool().map_or(0, |pool| self.waiting_for(pool).count() as u64) {
+            0 => terms.locks.resources().iter().all(|name| self.queue_length(name) < max),
+            alike => alike < max,
+        };
         require(has_room, OverLimit::WaitersOfResource { max })?;
         let max = self.policy.waiters_per_namespace_max;
         let has_room = self.each_has(&there, terms, |all, name| of_namespace(all, name) < max);
@@ -181,7 +191,7 @@ impl Reference {
         let max = self.policy.waiters_max;
         let has_room = self.each_has(&there, terms, |all, name| self.has_share(all, name, max));
         require(has_room, OverLimit::Waiters { max })?;
-        if terms.locks == terms.locks.first().clone().into() {
+        if !terms.locks.is_several() && terms.locks.mode().is_exclusive() {
             // A waiter for one exclusive lock only replaces the lease before it, so it needs no room for another lease.
             return Ok(());
         }

@@ -132,6 +132,8 @@ pub(crate) struct Record {
     request: RequestKey,
     caller: Caller,
     locks: LockSet,
+    /// The first resource that it waits for, or that it has got.
+    first: ResourceName,
     /// The client's network in the request's first call.
     from: From,
     arguments: Arguments,
@@ -147,9 +149,11 @@ impl Record {
     }
 
     /// Whether a command may refer to this request by `resource`. After a request for several resources has ended, any name
-    /// matches.
+    /// matches, and so it does once that of a pool no longer waits.
     fn is_named_by(&self, resource: &ResourceName) -> bool {
-        self.locks.resources().contains(resource) || (self.locks.is_several() && self.ended_at().is_some())
+        self.locks.resources().contains(resource)
+            || (self.locks.is_several() && self.ended_at().is_some())
+            || (self.locks.is_of_pool() && !matches!(self.state, State::Waiting(_)))
     }
 }
 
@@ -226,9 +230,9 @@ impl Reference {
         self.records.iter_mut().find(|record| record.request == *request).unwrap()
     }
 
-    /// Adds one event for each resource. `ended` is the start time and the kind of the wait or lease that the event ends.
+    /// Adds one event for each resource, or one for a pool. `ended` is the start time and the kind of the wait or lease that the event ends.
     fn happened(&mut self, terms: &Terms, change: &ResourceChange, ended: Option<(u64, SpanOf)>) {
-        for resource in terms.locks.resources() {
+        for resource in terms.locks.resources().iter().take(terms.locks.pool().map_or(usize::MAX, |_| 1)) {
             self.happened_kind(EventKind::Resource {
                 resource: resource.clone(),
                 owner: terms.owner.clone(),

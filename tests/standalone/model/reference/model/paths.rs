@@ -27,6 +27,8 @@ paths! {
     SeveralHandedOn, SeveralNotFirstEverywhere, SeveralTimedOutInHandOff, SeveralByLaterResource, SeveralOverLimit,
     SeveralGraced, SeveralCancelledBeforehand, DelayOfSeveral,
 
+    PoolHandedOn, PoolKeepsMember, PoolPassesClosed, PoolBesideWaiter, PoolRepeated, PoolCancelledByOtherMember,
+
     TransferOfSeveral, TransferBesideOthers, TransferPastQueue, TransferAtHoldLimit, TransferRepeated,
     TransferRepeatedLate, TransferReused, TransferClosed, TransferOverLimit,
 

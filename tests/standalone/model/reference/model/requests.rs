@@ -23,7 +23,10 @@ impl Reference {
         };
         match record.state {
             _ if !is_same => Err(AcquireRefusal::RequestIdReused),
-            State::Granted => Ok(AcquireReply::Granted(self.grant_again(&request))),
+            State::Granted => {
+                self.reach_if(acquire.locks.pool().is_some(), Path::PoolRepeated);
+                Ok(AcquireReply::Granted(self.grant_again(&request)))
+            }
             State::Ended { how, token, .. } => Err(AcquireRefusal::LeaseEnded { how, token: fence(token) }),
             State::TimedOut { .. } => Err(AcquireRefusal::TimedOut(Repeated::Yes)),
             State::Cancelled { .. } => Err(AcquireRefusal::Cancelled(Repeated::Yes)),
@@ -78,17 +81,14 @@ impl Reference {
             server_made: acquire.request_id_from == RequestIdFrom::Server,
             address: self.address,
         };
-        let blocked = locks
-            .resources()
-            .iter()
-            .find_map(|name| Some((name.clone(), self.obstacle(name, locks.mode())?)));
-        match (blocked, acquire.wait) {
+        match (self.blocked(&terms), acquire.wait) {
             (None, _) => {
-                self.lease_room(&terms)
-                    .and(self.byte_room(&terms, terms.lease_bytes()))
+                let chosen = self.chosen(&terms);
+                self.lease_room(&chosen)
+                    .and(self.byte_room(&chosen, chosen.lease_bytes()))
                     .map_err(AcquireRefusal::OverLimit)?;
                 self.remember(&terms, arguments(acquire), State::Granted);
-                Ok(AcquireReply::Granted(self.grant(terms, *attempt, None)))
+                Ok(AcquireReply::Granted(self.grant(chosen, *attempt, None)))
             }
             (Some((resource, by)), Wait::Try) => {
                 self.reach_if(matches!(by, Obstacle::Closed(_)), Path::TryClosed);
@@ -115,9 +115,24 @@ impl Reference {
         }
     }
 
+    /// The first resource that a new request can't have. Of a pool, a closed member is named last.
+    fn blocked(&self, terms: &Terms) -> Option<(ResourceName, Obstacle)> {
+        let locks = &terms.locks;
+        let mut all = locks
+            .resources()
+            .iter()
+            .filter_map(|name| Some((name.clone(), self.obstacle(name, locks.mode())?)));
+        match locks.pool() {
+            None => all.next(),
+            Some(_) if self.ready(terms).len() >= locks.count() => None,
+            Some(_) => all.min_by_key(|(_, by)| matches!(by, Obstacle::Closed(_))),
+        }
+    }
+
     pub(super) fn remember(&mut self, terms: &Terms, arguments: Arguments, state: State) {
         let Terms { request, caller, locks, .. } = terms.clone();
-        self.records.push(Record { request, caller, locks, from: network(self.address), arguments, state });
+        let (first, from) = (locks.first().clone(), network(self.address));
+        self.records.push(Record { request, caller, locks, first, from, arguments, state });
     }
 
     fn other_mode(&self, locks: &LockSet) -> Option<LockMode> {
@@ -160,6 +175,7 @@ impl Reference {
                 request,
                 caller: cancel.caller.clone(),
                 locks,
+                first: cancel.resource.clone(),
                 from: network(self.address),
                 arguments: Arguments::Unseen,
                 state: State::Cancelled { at: self.now },
@@ -172,7 +188,12 @@ impl Reference {
                 self.wait_over(&request, WaitEnd::Cancelled);
                 CancelReply::Cancelled(Repeated::No)
             }
-            State::Granted => CancelReply::Granted(self.grant_again(&request)),
+            State::Granted => {
+                let grant = self.grant_again(&request);
+                let is_other = grant.chosen.as_ref().is_some_and(|got| !got.contains(&cancel.resource));
+                self.reach_if(is_other, Path::PoolCancelledByOtherMember);
+                CancelReply::Granted(grant)
+            }
             State::Ended { how, token, .. } => CancelReply::LeaseEnded { how, token: fence(token) },
             State::TimedOut { .. } | State::Cancelled { .. } => CancelReply::Cancelled(Repeated::Yes),
         }
@@ -194,7 +215,10 @@ impl Reference {
             return DetachReply::Stale;
         }
         let ahead = |name| self.waiters(name).filter(|other| other.place < waiting.place).count() as u64;
-        let position = waiting.terms.locks.resources().iter().map(ahead).max().unwrap() + 1;
+        let position = match waiting.terms.locks.pool() {
+            Some(pool) => self.waiting_for(pool).filter(|other| other.place <= waiting.place).count() as u64,
+            None => waiting.terms.locks.resources().iter().map(ahead).max().unwrap() + 1,
+        };
         if detach.departure == Departure::Answered {
             self.waiting_of(&detach.request).terms.server_made = false;
         }

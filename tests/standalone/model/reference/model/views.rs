@@ -3,8 +3,8 @@
 use super::{Call, DAY_MS, Delay, Lease, Reference, State, Waiting, fence};
 use kunci_core::key::ViewOf;
 use kunci_core::reply::HeldBy;
-use kunci_core::view::{ForcedView, HeldView, ResourceStatus, WaiterView};
-use kunci_types::ResourceName;
+use kunci_core::view::{ForcedView, HeldView, PoolNeed, ResourceStatus, WaiterView};
+use kunci_types::{Pool, ResourceName};
 
 impl Reference {
     /// All waiters in order of place, which is the order in which records are made.
@@ -17,6 +17,16 @@ impl Reference {
 
     pub(super) fn waiters(&self, resource: &ResourceName) -> impl Iterator<Item = &Waiting> {
         self.waiting().filter(|waiting| waiting.terms.is_on(resource))
+    }
+
+    /// The waiters with this very list.
+    pub(super) fn waiting_for(&self, pool: &Pool) -> impl Iterator<Item = &Waiting> {
+        self.waiting().filter(|waiting| waiting.terms.locks.pool().map(Pool::members) == Some(pool.members()))
+    }
+
+    /// How many requests wait. Each counts once for each resource that it needs.
+    pub(crate) fn waiter_count(&self) -> u64 {
+        self.waiting().map(|waiting| waiting.terms.locks.count() as u64).sum()
     }
 
     /// The first attached waiter.
@@ -97,6 +107,14 @@ impl Reference {
             owner: waiting.terms.owner.clone(),
             mode: waiting.terms.locks.mode(),
             resource_count: waiting.terms.locks.resources().len() as u64,
+            pool: waiting.terms.locks.pool().map(|_| PoolNeed {
+                any: waiting.terms.locks.count() as u64,
+                ready: if matches!(waiting.call, Call::Open { .. }) {
+                    self.ready(&waiting.terms).len() as u64
+                } else {
+                    0
+                },
+            }),
             position,
             waited_ms: self.now - waiting.since,
             wait_remaining_ms: (waiting.until - self.now).min(366 * DAY_MS),

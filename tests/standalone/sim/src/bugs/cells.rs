@@ -127,6 +127,7 @@ pub(super) fn with_federation(plan: &mut Plan, cells: CellsPlan) {
         has_keys: false,
         has_znodes: false,
         has_jobs: false,
+        has_pools: false,
         sessions: None,
         upgrades: false,
         cells: Some(cells),

@@ -176,6 +176,9 @@ impl Watching for ApplyWatcher {
         if sim.plan().has_jobs {
             sim.jobs().check_entry(sim, index, commands, results, table);
         }
+        if sim.plan().has_pools {
+            sim.pools().check_entry(sim, index, commands, results, table);
+        }
         if sim.plan().sessions.is_some() && sim.plan().priority.is_none() {
             sim.watched().sessions.check_entry(sim, index, commands, results, table);
         }

@@ -5,7 +5,7 @@
 //! nothing.
 
 use crate::simulation::Simulation;
-use crate::workload::JOBS;
+use crate::workload::{JOBS, POOLS};
 use kunci_core::RequestKey;
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_core::key::KeySelection;
@@ -80,7 +80,7 @@ impl CommittedHistory {
         Self { by_revision, times_ms, policy_changes, gaps, closures, last: last.unwrap_or(0) }
     }
 
-    /// The event of a revision. The outer `None` is a gap; the inner one an event that isn't about a resource, or is about a job.
+    /// The event of a revision. The outer `None` is a gap; the inner one an event that isn't about a resource, or is about a job or a pool.
     pub(super) fn at(&self, revision: u64) -> Option<Option<&CommittedEvent>> {
         self.by_revision.get(&revision).map(Option::as_ref)
     }
@@ -180,7 +180,7 @@ fn happened(event: &Event) -> Option<CommittedEvent> {
     let EventKind::Resource { resource, owner, mode, change, requester, .. } = &event.kind else {
         return None;
     };
-    if resource.as_str().starts_with(JOBS) {
+    if [JOBS, POOLS].iter().any(|prefix| resource.as_str().starts_with(prefix)) {
         return None;
     }
     let (request, key) = match requester {

@@ -69,6 +69,15 @@ impl DriverLocks {
         let word = match command.verb.as_str() {
             "acquire" | "all" => self.keep(key, self.request(command)?.acquire().await?),
             "try" => self.keep(key, self.request(command)?.try_acquire().await?),
+            "resources" => {
+                return Ok(self
+                    .lock(key)?
+                    .resources()
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect::<Vec<_>>()
+                    .join(","));
+            }
             "transfer" => return self.transfer(key, command).await,
             "adopt" => self.keep(key, self.adopt(key, command).await?),
             "begin" | "works" | "campaigns" => self.begin(key, command).map(|()| "begun")?,
@@ -121,9 +130,10 @@ impl DriverLocks {
     }
 
     fn request(&self, command: &DriverCommand) -> anyhow::Result<LockRequest> {
-        let mut request = match command.optional("keys") {
-            Some(keys) => self.client.locks(keys.split(',')),
-            None => self.client.lock(command.text("key")?),
+        let mut request = match (command.optional("keys"), command.optional("pool")) {
+            (Some(keys), _) => self.client.locks(keys.split(',')),
+            (None, Some(pool)) => self.client.locks(pool.split(',')).any(command.text("any")?.parse()?),
+            (None, None) => self.client.lock(command.text("key")?),
         };
         if command.optional("mode") == Some("shared") {
             request = request.shared();

@@ -90,7 +90,7 @@ final class Acquisition {
     mayUseSession = wanted.mayUseSession();
     if (wanted.resources().size() > 1) {
       checkLine();
-      mayUseSession &= longestLine(LONGEST_PROOF) <= AnswerLine.BYTES_MAX;
+      mayUseSession &= longestLine(LONGEST_PROOF) <= lineBytesMax();
     }
     ask(wait);
     core.trackAcquire(result, this::cleanUp);
@@ -135,11 +135,15 @@ final class Acquisition {
   /** Refuses names that may be too long for one line, whatever the tag and the rest of the wait. */
   private void checkLine() {
     int bytes = longestLine(null);
-    if (bytes > AnswerLine.BYTES_MAX) {
+    if (bytes > lineBytesMax()) {
       throw Errors.invalid(
           "the names and metadata make a request of up to %s bytes: expected at most %s; use fewer or shorter names"
-              .formatted(bytes, AnswerLine.BYTES_MAX));
+              .formatted(bytes, lineBytesMax()));
     }
+  }
+
+  private int lineBytesMax() {
+    return wanted.claim() instanceof Claim.Any ? Request.POOL_BYTES_MAX : Request.BYTES_MAX;
   }
 
   private int longestLine(SessionProof proof) {
@@ -294,7 +298,7 @@ final class Acquisition {
     } else if (session.isLapsed()) {
       awaitKeep();
     } else {
-      handOut(session.add(wanted, grant));
+      handOut(session.add(wanted.narrowedTo(grant), grant));
     }
   }
 
@@ -319,13 +323,14 @@ final class Acquisition {
     long remaining = Nanos.ofMillis(grant.ttlMs());
     if (core.clock.now() - sentAt <= timing.margin() && remaining >= timing.ttl() / 2) {
       var time = new Renewal.Renewed(sentAt - Clock.RESOLUTION, remaining, false, 0);
-      handOut(cell.keeper.keep(wanted, grant, time));
+      handOut(cell.keeper.keep(wanted.narrowedTo(grant), grant, time));
       return;
     }
     // The client doesn't know when the lease began during the call. A renewal gives the lease its
     // full time and an exact deadline.
     long giveUpAt = Loop.now() + Math.min(timing.ttl(), core.retryTimeout);
-    Request renew = new Request.Renew(wanted.resource(), grant.leaseId(), OptionalLong.empty());
+    String held = wanted.narrowedTo(grant).resource();
+    Request renew = new Request.Renew(held, grant.leaseId(), OptionalLong.empty());
     round =
         new Round(cell, renew, timing.answerWithin(), outcome -> renewed(grant, outcome, giveUpAt));
     round.tryNext();
@@ -334,7 +339,7 @@ final class Acquisition {
   private void renewed(Answer.Granted grant, Outcome outcome, long giveUpAt) {
     Renewal renewal = Renewal.of(outcome, cell.links.count());
     if (renewal instanceof Renewal.Renewed time) {
-      handOut(cell.keeper.keep(wanted, grant, time));
+      handOut(cell.keeper.keep(wanted.narrowedTo(grant), grant, time));
     } else if (renewal instanceof Renewal.Ended ended) {
       requestEnded(Errors.leaseEnded(ended.how()));
     } else if (Loop.now() >= giveUpAt && (outcome instanceof Outcome.Decided || !isWaiting())) {

@@ -46,14 +46,15 @@ sealed interface Answer {
         || reason.equals("wrong_secret");
   }
 
-  /** The token is the lease's own, and the epoch is what a fence is shown. */
+  /** The token is the lease's own, and the epoch is what a fence is shown. Only a grant of a pool has members. */
   record Granted(
       long token,
       long epoch,
       Secret leaseId,
       long ttlMs,
       boolean isRepeated,
-      Optional<InSession> inSession)
+      Optional<InSession> inSession,
+      List<String> members)
       implements Answer {}
 
   /** The session's count of lost leases at a grant, and its age at that lease's hold limit. */

@@ -18,7 +18,8 @@ import java.util.regex.Pattern;
  * passed over.
  */
 record AnswerLine(OptionalLong tag, Answer answer) {
-  static final int BYTES_MAX = 4_096;
+  /** A grant may name all members of a pool. */
+  static final int BYTES_MAX = Request.POOL_BYTES_MAX + Request.BYTES_MAX;
 
   private static final long TOKEN_MAX = (1L << 53) - 1;
   private static final Pattern SESSION_ID = Pattern.compile("[0-9a-f]{1,16}");
@@ -66,7 +67,8 @@ record AnswerLine(OptionalLong tag, Answer answer) {
               fields.leaseId(),
               fields.number("ttl_ms"),
               fields.flag("repeated"),
-              fields.inSession());
+              fields.inSession(),
+              fields.resources());
       case 'B', 'K' ->
           new Answer.Kept(
               fields.sessionId(),
@@ -213,6 +215,14 @@ record AnswerLine(OptionalLong tag, Answer answer) {
         tokens.add(Coding.number("tokens", digits));
       }
       return tokens;
+    }
+
+    List<String> resources() throws ProtocolException {
+      List<String> resources = new ArrayList<>();
+      for (String raw : list("resources")) {
+        resources.add(Coding.decode("resources", raw));
+      }
+      return List.copyOf(resources);
     }
 
     String sessionId() throws ProtocolException {

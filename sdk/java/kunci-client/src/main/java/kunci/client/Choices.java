@@ -34,6 +34,13 @@ record Choices(
       return resources.get(0);
     }
 
+    /** The lock that a grant has given, if that names members of a pool. */
+    Wanted narrowedTo(Answer.Granted grant) {
+      return grant.members().isEmpty()
+          ? this
+          : new Wanted(grant.members(), Claim.EXCLUSIVE, owner, requestId, timing, lockDelay, mayUseSession, metadata);
+    }
+
     String nextRequestId() {
       return Objects.requireNonNullElseGet(requestId, Names::freshRequestId);
     }
@@ -96,13 +103,23 @@ record Choices(
   }
 
   Wanted check(List<String> resources, String clientOwner) {
+    return check(resources, clientOwner, claim instanceof Claim.Any ? Names.POOL_MAX : Names.RESOURCES_MAX);
+  }
+
+  Wanted check(List<String> resources, String clientOwner, int resourcesMax) {
     claim.check();
-    if (resources.size() > 1 && !claim.isExclusive()) {
+    if (claim instanceof Claim.Any any) {
+      if (any.count() < 1 || any.count() > resources.size()) {
+        throw Errors.invalid(
+            "the count of any is %s: expected 1 to %s, the number of resources"
+                .formatted(any.count(), resources.size()));
+      }
+    } else if (resources.size() > 1 && !claim.isExclusive()) {
       throw Errors.invalid(
           "a lock on several resources is exclusive: leave out shared and permits");
     }
     return new Wanted(
-        Names.resources(resources),
+        Names.resources(resources, resourcesMax),
         claim,
         owner == null ? clientOwner : Names.owner(owner),
         requestId == null ? null : Names.requestId(requestId),

@@ -41,6 +41,14 @@ sealed interface Claim {
     }
   }
 
+  /** Exclusive locks on so many members of a pool. */
+  record Any(int count) implements Claim {
+    @Override
+    public String field() {
+      return " any=" + count;
+    }
+  }
+
   record Shared() implements Claim {
     @Override
     public String field() {

@@ -11,7 +11,7 @@ import java.util.Optional;
  * Lines over one socket, with buffers of a fixed size in both directions. It belongs to the loop.
  */
 final class Connection {
-  private static final int UNWRITTEN_BYTES_MAX = 16 * 1_024;
+  private static final int UNWRITTEN_BYTES_MAX = Request.POOL_BYTES_MAX + 12 * 1_024;
 
   interface Listener {
     /** Takes an answer, or throws to end the connection. */
@@ -47,7 +47,7 @@ final class Connection {
 
   /** Whether any request can be appended. */
   boolean hasRoom() {
-    return key.isValid() && unwritten.remaining() > AnswerLine.BYTES_MAX;
+    return key.isValid() && unwritten.remaining() > Request.POOL_BYTES_MAX;
   }
 
   void append(Request request, long tag) {

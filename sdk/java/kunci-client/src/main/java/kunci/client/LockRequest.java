@@ -106,6 +106,21 @@ public final class LockRequest {
   }
 
   /**
+   * Asks for any few of the resources, which are a pool of up to 256 then. {@link
+   * HeldLock#resources} says which it has got. Requests are served in order of arrival, and a closed
+   * member is passed over. The names must fit into a request of 64 KiB.
+   *
+   * @param count 1 to the number of resources
+   * @throws KunciException {@link ErrorKind#INVALID} after {@link #shared} or {@link #permits}
+   */
+  public LockRequest any(int count) {
+    if (choices.claim() instanceof Claim.Shared || choices.claim() instanceof Claim.Permits) {
+      throw Errors.invalid("each member of a pool has one holder: leave out shared and permits");
+    }
+    return with(choices.withClaim(new Claim.Any(count)));
+  }
+
+  /**
    * Sets the request id, 1 to 128 bytes, so that another process with the same owner can repeat
    * this request and get the same grant. Generate it at random, use it for one acquire, and keep it
    * as secret as a lease id. With it, a wait ends with {@link ErrorKind#CANCELLED} if the cluster
@@ -348,7 +363,7 @@ public final class LockRequest {
   }
 
   private String firstResource() {
-    return Names.resources(resources).get(0);
+    return Names.resources(resources, Names.POOL_MAX).get(0);
   }
 
   private LockRequest with(Choices changed) {

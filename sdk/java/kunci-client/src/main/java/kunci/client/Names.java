@@ -20,7 +20,8 @@ final class Names {
       Comparator.comparing(name -> name.getBytes(UTF_8), Arrays::compareUnsigned);
 
   private static final int METADATA_BYTES_MAX = 1_024;
-  private static final int RESOURCES_MAX = 16;
+  static final int RESOURCES_MAX = 16;
+  static final int POOL_MAX = 256;
   private static final int LEASE_ID_LENGTH = 22;
   private static final SecureRandom RANDOM = new SecureRandom();
 
@@ -31,10 +32,10 @@ final class Names {
   }
 
   /** Checks the resources of one lock, and returns them in the order of their bytes. */
-  static List<String> resources(List<String> texts) {
-    if (texts.isEmpty() || texts.size() > RESOURCES_MAX) {
+  static List<String> resources(List<String> texts, int most) {
+    if (texts.isEmpty() || texts.size() > most) {
       throw Errors.invalid(
-          "found " + texts.size() + " resources for one lock: expected 1 to " + RESOURCES_MAX);
+          "found " + texts.size() + " resources for one lock: expected 1 to " + most);
     }
     for (int i = 0; i < texts.size(); i++) {
       String name = resource(texts.get(i));

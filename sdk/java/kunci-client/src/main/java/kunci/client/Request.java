@@ -10,6 +10,11 @@ import java.util.stream.Collectors;
 
 /** A request of the native protocol, and its line. */
 sealed interface Request {
+  /** The longest line, unless it lists a pool. */
+  int BYTES_MAX = 4_096;
+
+  int POOL_BYTES_MAX = 65_536;
+
   /** The line without its tag. It may have secrets in it. */
   String text();
 
@@ -44,7 +49,8 @@ sealed interface Request {
     }
 
     Release releaseOf(Answer.Granted grant) {
-      return new Release(resource(), grant.leaseId(), Closing.NONE, session);
+      String held = grant.members().isEmpty() ? resource() : grant.members().get(0);
+      return new Release(held, grant.leaseId(), Closing.NONE, session);
     }
 
     @Override

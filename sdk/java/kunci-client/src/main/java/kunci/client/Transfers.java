@@ -1,6 +1,7 @@
 package kunci.client;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
@@ -47,7 +48,7 @@ final class Transfers {
    */
   static void adopt(Core core, Transferred lease, CompletableFuture<HeldLock> result) {
     Choices.Wanted wanted =
-        Choices.DEFAULT.withTtl(lease.ttl()).check(lease.resources(), core.owner);
+        Choices.DEFAULT.withTtl(lease.ttl()).check(lease.resources(), core.owner, Names.POOL_MAX);
     Answer.Granted grant = grantOf(lease);
     Request renew =
         new Request.Renew(
@@ -91,6 +92,6 @@ final class Transfers {
           "the lease id or a token is malformed: pass on all that transfer returned, unchanged");
     }
     return new Answer.Granted(
-        lease.grantToken(), lease.token(), new Secret(lease.leaseId()), 0, false, Optional.empty());
+        lease.grantToken(), lease.token(), new Secret(lease.leaseId()), 0, false, Optional.empty(), List.of());
   }
 }
