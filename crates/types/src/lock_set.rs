@@ -190,6 +190,17 @@ impl LockSet {
         if let LockSetShape::Any(pool, _) = &self.0 { Some(pool) } else { None }
     }
 
+    /// An equal request. If its list is that of `known`, both share their memory, and so are compared at once.
+    #[must_use]
+    pub fn sharing(&self, known: Option<&Pool>) -> Self {
+        match (&self.0, known) {
+            (LockSetShape::Any(own, count), Some(known)) if own == known => {
+                Self(LockSetShape::Any(known.clone(), *count))
+            }
+            _ => self.clone(),
+        }
+    }
+
     /// The resources of a lease that has got them from a pool.
     #[inline]
     pub const fn chosen_members(&self) -> Option<&Arc<[ResourceName]>> {

@@ -119,7 +119,9 @@ final class Driver {
       case "begin" -> after(() -> acquires.put(key, request(command).acquireAsync()), "begun");
       case "works" -> after(() -> endings.put(key, THREADS.submit(() -> work(command))), "begun");
       case "ends" ->
-          acquires.containsKey(key) ? keep(key, acquires.remove(key).get()) : endings.remove(key).get();
+          acquires.containsKey(key)
+              ? keep(key, acquires.remove(key).get())
+              : endings.remove(key).get();
       case "abandon" -> abandon(acquires.remove(key));
       case "release" -> release(locks.get(key), command);
       case "transfer" -> transfer(locks.get(key), command);

@@ -17,10 +17,10 @@ import {
   checkName,
   checkResource,
   checkResources,
-  POOL_MAX,
-  RESOURCES_MAX,
   isCursor,
   LABEL_BYTES_MAX,
+  POOL_MAX,
+  RESOURCES_MAX,
 } from "./validate.js";
 import type { Mode, Recipient } from "./wire/request.js";
 
@@ -285,7 +285,12 @@ export function specOf(resource: string, options: AcquireOptions, clientOwner: s
 }
 
 /** @internal */
-export function specOfAll(resources: Iterable<string>, options: AcquireOptions, clientOwner: string, most = RESOURCES_MAX): LockSpec {
+export function specOfAll(
+  resources: Iterable<string>,
+  options: AcquireOptions,
+  clientOwner: string,
+  most = RESOURCES_MAX,
+): LockSpec {
   const [first, ...also] = checkResources(resources, most);
   const spec = specOf(first, options, clientOwner);
   if (also.length === 0) return spec;
@@ -294,7 +299,12 @@ export function specOfAll(resources: Iterable<string>, options: AcquireOptions, 
 }
 
 /** @internal */
-export function specOfAny(resources: Iterable<string>, count: number, options: AcquireOptions, clientOwner: string): LockSpec {
+export function specOfAny(
+  resources: Iterable<string>,
+  count: number,
+  options: AcquireOptions,
+  clientOwner: string,
+): LockSpec {
   const spec = specOfAll(resources, options, clientOwner, POOL_MAX);
   const members = 1 + (spec.also?.length ?? 0);
   if (spec.mode) throw invalid("each member of a pool has one holder: leave out shared and permits");

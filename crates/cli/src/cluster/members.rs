@@ -64,7 +64,7 @@ fn two_clusters(own: &ClusterBody, address: &str, other: &ClusterBody) -> Failur
     let text = format!(
         "the endpoints belong to two clusters, which can grant the same lock: {address} is in cluster {other_id}, and another \
          endpoint in cluster {own_id}; to make one cluster of new nodes, start each with an empty directory and --wait-for-cluster, \
-         and run `kunci cluster form`; if you have restored a cluster, stop the old nodes for good"
+         and run `kunci cluster form --admin-token-file FILE`; if you have restored a cluster, stop the old nodes for good"
     );
     Failure::new(Exit::Refused, text)
 }

@@ -104,8 +104,7 @@ pub(crate) struct LockArgs {
     /// locked exclusively and all at once, with one lease and one token.
     #[arg(required = true, value_name = "RESOURCE", value_parser = NonEmptyStringValueParser::new())]
     resources: Vec<String>,
-    /// Take any COUNT of the resources, which are a pool of up to 256 then. `exec` adds their names to KUNCI_HELD, and puts
-    /// the first into KUNCI_RESOURCE. To renew or release them all, name one that you have got.
+    /// Take any COUNT of up to 256 resources, which are a pool. `exec` names those that it has got in KUNCI_HELD.
     #[arg(long, value_name = "COUNT", conflicts_with_all = ["shared", "permits"])]
     any: Option<u64>,
     #[command(flatten)]

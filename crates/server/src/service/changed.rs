@@ -13,6 +13,10 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 /// The result of a [`Change`](super::Change).
+#[expect(
+    clippy::large_enum_variant,
+    reason = "a grant is the usual result, and a box would cost it an allocation"
+)]
 pub enum Changed {
     /// An acquire or a transfer was granted, or the grant of a request came before its cancel.
     Granted(GrantedLease),

@@ -69,7 +69,7 @@ type Details struct {
 
 	Mode                            string
 	Holders, PermitsUsed, PermitsOf int
-	InTheWay                        string // of the resources of a refused acquire
+	InTheWay                        string   // of the resources of a refused acquire
 	Members                         []string // what a grant has got of a pool
 
 	Version         uint64

@@ -15,8 +15,10 @@ from ._errors import Invalid
 from ._guardian import find_guard
 from ._hooks import Hooks
 from ._names import (
-    POOL_MAX, RESOURCES_MAX, ID_BYTES_MAX,
+    ID_BYTES_MAX,
     METADATA_BYTES_MAX,
+    POOL_MAX,
+    RESOURCES_MAX,
     check_endpoints,
     check_name,
     check_resource,

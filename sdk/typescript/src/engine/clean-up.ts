@@ -30,7 +30,12 @@ export async function cleanUp(request: CleanUp, session: Session, links: Links):
     if (attempt.type === "decided") {
       const { outcome } = attempt;
       if (outcome.type !== "granted") next = repeatAfter(request, outcome);
-      else next = releaseOf({ resource: outcome.members?.[0] ?? resource, leaseId: outcome.leaseId, session: session.proof });
+      else
+        next = releaseOf({
+          resource: outcome.members?.[0] ?? resource,
+          leaseId: outcome.leaseId,
+          session: session.proof,
+        });
       // A node that lags may redirect wrongly. Within a TTL the session's keeps find the leader, which doesn't.
       redirectedSince = outcome.type === "refused" && outcome.redirect ? (redirectedSince ?? triedAt) : undefined;
       if (triedAt - (redirectedSince ?? triedAt) > session.timing.ttlMs) next = undefined;

@@ -114,7 +114,9 @@ export function checkLength(request: AcquireRequest): void {
   const bytes = bytesOf(request);
   if (bytes <= bytesMaxOf(request)) return;
   const parts = request.metadata ? "the names and the metadata" : "the names";
-  throw invalid(`${parts} make a request of ${bytes} bytes, and ${bytesMaxOf(request)} fit: use fewer or shorter names`);
+  throw invalid(
+    `${parts} make a request of ${bytes} bytes, and ${bytesMaxOf(request)} fit: use fewer or shorter names`,
+  );
 }
 
 export function hasRoomForSession(request: AcquireRequest): boolean {

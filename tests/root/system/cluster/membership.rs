@@ -93,7 +93,8 @@ fn the_member_that_leads_is_removed_too() {
 /// Adding an address where no node listens changes nothing, and the right address can be added afterwards.
 #[test]
 fn adding_a_wrong_address_changes_nothing() {
-    let mut nodes = Cluster::of(1).start();
+    let mut nodes = Cluster::of(1).unformed();
+    nodes.done_at(0, "cluster init --open");
 
     let said = nodes.refused_at(0, 69, &format!("cluster add {NOBODY} --retry-timeout 0s"));
     assert!(said.contains(&NOBODY.to_string()), "{said}");
@@ -125,7 +126,8 @@ fn a_node_of_another_cluster_is_refused() {
 /// A learner that never catches up blocks other changes but no locks, and it can be removed.
 #[test]
 fn while_one_change_is_under_way_a_second_is_refused() {
-    let mut nodes = Cluster::of(1).start();
+    let mut nodes = Cluster::of(1).unformed();
+    nodes.done_at(0, "cluster init --open");
     let proxy = identifying_proxy(nodes.peer(1));
     nodes.spawn(1, &["--advertise-peer", &proxy.to_string()]).until_listening();
     nodes.start_node(2);

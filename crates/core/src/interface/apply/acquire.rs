@@ -94,7 +94,8 @@ impl LockTable {
         let source = address.map(ClientNetwork::of);
         let standby_ms =
             acquire.job.map(|start| self.admit_start(effects, acquire, &start, source)).transpose()?;
-        let wait_ms = match (self.first_blocked(&request, &acquire.locks), acquire.wait) {
+        let locks = self.store.index().queues.shared(&acquire.locks);
+        let wait_ms = match (self.first_blocked(&request, &locks), acquire.wait) {
             (None, _) => None,
             (Some(_), Wait::UpToMs(wait_ms)) => Some(wait_ms.min(standby_ms.unwrap_or(u64::MAX))),
             (Some(resource), Wait::Try) => {
@@ -107,7 +108,7 @@ impl LockTable {
         let terms = Arc::new(LeaseTerms {
             request,
             arguments: acquire.fingerprint(),
-            locks: acquire.locks.clone(),
+            locks,
             owner: acquire.owner.clone(),
             ttl,
             session: acquire.session.map(|claim| claim.id),

@@ -12,7 +12,7 @@ use alloc::collections::btree_map::Entry;
 use alloc::vec::Vec;
 use core::ops::Bound;
 use core::{iter, mem};
-use kunci_types::{LockMode, Pool, ResourceName, Revision};
+use kunci_types::{LockMode, LockSet, Pool, ResourceName, Revision};
 use triomphe::Arc;
 
 /// No empty queue is kept.
@@ -128,6 +128,11 @@ impl QueueIndex {
     /// How many resources are waited for.
     pub(crate) fn count(&self) -> usize {
         self.of_resources.len()
+    }
+
+    /// The request with the list of the pool's earlier waiters, so that its hand-off neither compares nor frees a long list.
+    pub(crate) fn shared(&self, locks: &LockSet) -> LockSet {
+        locks.sharing(locks.pool().and_then(|pool| self.of_pools.get_key_value(pool)).map(|(known, _)| known))
     }
 
     /// How many of the waiters with this very list have at most this place.

@@ -171,7 +171,9 @@ class Client(_BaseClient):
         """Holds the lock of `acquire_any` during a `with` block, as `lock` does."""
         refuse_bare_decorator(resources)
         return LockBlock(
-            lambda: self.acquire_any(resources, count, wait=wait, request_id=request_id, stop=stop, **options)
+            lambda: self.acquire_any(
+                resources, count, wait=wait, request_id=request_id, stop=stop, **options
+            )
         )
 
     def acquire_any(

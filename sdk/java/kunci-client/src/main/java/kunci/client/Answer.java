@@ -46,7 +46,10 @@ sealed interface Answer {
         || reason.equals("wrong_secret");
   }
 
-  /** The token is the lease's own, and the epoch is what a fence is shown. Only a grant of a pool has members. */
+  /**
+   * The token is the lease's own, and the epoch is what a fence is shown. Only a grant of a pool
+   * has members.
+   */
   record Granted(
       long token,
       long epoch,

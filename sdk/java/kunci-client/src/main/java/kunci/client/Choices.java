@@ -38,7 +38,15 @@ record Choices(
     Wanted narrowedTo(Answer.Granted grant) {
       return grant.members().isEmpty()
           ? this
-          : new Wanted(grant.members(), Claim.EXCLUSIVE, owner, requestId, timing, lockDelay, mayUseSession, metadata);
+          : new Wanted(
+              grant.members(),
+              Claim.EXCLUSIVE,
+              owner,
+              requestId,
+              timing,
+              lockDelay,
+              mayUseSession,
+              metadata);
     }
 
     String nextRequestId() {
@@ -103,7 +111,8 @@ record Choices(
   }
 
   Wanted check(List<String> resources, String clientOwner) {
-    return check(resources, clientOwner, claim instanceof Claim.Any ? Names.POOL_MAX : Names.RESOURCES_MAX);
+    return check(
+        resources, clientOwner, claim instanceof Claim.Any ? Names.POOL_MAX : Names.RESOURCES_MAX);
   }
 
   Wanted check(List<String> resources, String clientOwner, int resourcesMax) {

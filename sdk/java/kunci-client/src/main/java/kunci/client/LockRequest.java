@@ -107,8 +107,8 @@ public final class LockRequest {
 
   /**
    * Asks for any few of the resources, which are a pool of up to 256 then. {@link
-   * HeldLock#resources} says which it has got. Requests are served in order of arrival, and a closed
-   * member is passed over. The names must fit into a request of 64 KiB.
+   * HeldLock#resources} says which it has got. Requests are served in order of arrival, and a
+   * closed member is passed over. The names must fit into a request of 64 KiB.
    *
    * @param count 1 to the number of resources
    * @throws KunciException {@link ErrorKind#INVALID} after {@link #shared} or {@link #permits}

@@ -92,6 +92,12 @@ final class Transfers {
           "the lease id or a token is malformed: pass on all that transfer returned, unchanged");
     }
     return new Answer.Granted(
-        lease.grantToken(), lease.token(), new Secret(lease.leaseId()), 0, false, Optional.empty(), List.of());
+        lease.grantToken(),
+        lease.token(),
+        new Secret(lease.leaseId()),
+        0,
+        false,
+        Optional.empty(),
+        List.of());
   }
 }
