@@ -5,7 +5,7 @@ import { isUtf8 } from "node:buffer";
 export const LINE_BYTES_MAX = 4_096;
 export const POOL_LINE_BYTES_MAX = 65_536;
 /** A grant may name all members of a pool. */
-export const ANSWER_BYTES_MAX = POOL_LINE_BYTES_MAX + LINE_BYTES_MAX;
+export const ANSWER_BYTES_MAX: number = POOL_LINE_BYTES_MAX + LINE_BYTES_MAX;
 const LF = 0x0a;
 const CR = 0x0d;
 const EMPTY: Buffer = Buffer.alloc(0);
