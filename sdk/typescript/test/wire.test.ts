@@ -43,8 +43,8 @@ test("lines are the same wherever the reads divide them", () => {
   }
 });
 
-test("a line has 4,096 bytes at most, with or without its end", () => {
-  const longest = "é".repeat(2_048);
+test("an answer has 68 KiB at most, with or without its end", () => {
+  const longest = "é".repeat(34 * 1_024);
   assert.deepEqual(new Lines().take(Buffer.from(`${longest}\r\n`)), [longest]);
   for (const end of ["x", "x\n"]) assert.throws(() => new Lines().take(Buffer.from(longest + end)), BadAnswer);
 });

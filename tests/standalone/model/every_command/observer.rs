@@ -42,6 +42,7 @@ struct ShownName {
 #[derive(Debug, PartialEq)]
 struct NameContents {
     holders: Vec<FencingToken>,
+    /// Without the waiters of pools, which have no event for each member.
     waiter_count: usize,
     key: Option<(KeyValue, u64)>,
     /// The last success and the last failure of its job. The record of a job with neither may come and go.
@@ -187,7 +188,7 @@ impl ShownName {
         let (holders, status) = (view.holders(name, usize::MAX), view.status(name));
         let contents = NameContents {
             holders: holders.iter().map(|holder| holder.token).collect(),
-            waiter_count: view.queue(name).len(),
+            waiter_count: view.queue(name).iter().filter(|waiter| waiter.pool.is_none()).count(),
             key: view.key(name).map(|key| (key.value, key.version)),
             runs: view.job(name, 0).map(|job| [job.last_success, job.last_failure]).unwrap_or_default(),
         };
