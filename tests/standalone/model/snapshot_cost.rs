@@ -275,10 +275,10 @@ fn the_waiters_of_pools_take_no_more_memory_than_the_policy_counts() {
         measured.step("held", 0, |number| Some(Command::Acquire(acquire(number, 0, 1))));
         measured.step("waiting", 0, |number| {
             let all = acquire(number, 1, members);
-            let locks = LockSet::any(all.locks.resources().to_vec(), members as u64).unwrap();
+            let locks = LockSet::any(all.locks.resources().to_vec(), members).unwrap();
             Some(Command::Acquire(Acquire { locks, ..all }))
         });
-        assert_eq!(measured.table.contended_count(), u64::from(Measured::RECORDS) * members as u64);
+        assert_eq!(measured.table.contended_count(), u64::from(Measured::RECORDS) * members);
     }
 }
 

@@ -197,8 +197,12 @@ impl LockTable {
             RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::Session(_) => None,
         });
         let largest = records.all_holdings().map(|holding| holding.token).chain(ended).max();
-        let revision =
-            self.head.revision.get().saturating_sub(by).max(largest.map_or(0, |token| token.get()));
+        let revision = self
+            .head
+            .revision
+            .get()
+            .saturating_sub(by)
+            .max(largest.map_or(0, kunci_types::FencingToken::get));
         if let Some(revision) = Revision::new(revision) {
             self.head.revision = revision;
         }
@@ -206,7 +210,8 @@ impl LockTable {
 
     /// The current leases of a resource, as reported to their holders, the oldest first.
     pub fn leases(&self, resource: &ResourceName) -> impl Iterator<Item = Grant> {
-        let holdings = self.store.holdings(resource).into_iter().flat_map(|holdings| holdings.iter());
+        let holdings =
+            self.store.holdings(resource).into_iter().flat_map(crate::records::holding::Holdings::iter);
         holdings.filter(|holding| holding.lease().is_some()).map(|holding| Grant {
             remaining_ms: self.end_of_holding(holding).ms_since(self.now()),
             ..holding.grant(ClusterTime::START, Repeated::Yes)
