@@ -23,6 +23,7 @@ mod kinds;
 mod log;
 #[cfg(kunci_inject)]
 mod pools;
+#[cfg(kunci_inject)]
 mod priority;
 #[cfg(kunci_inject)]
 mod replica;
