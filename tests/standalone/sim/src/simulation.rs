@@ -60,6 +60,7 @@ struct SimulationState {
     ledger: Mutex<CellLedger>,
     #[cfg_attr(not(kunci_inject), expect(dead_code, reason = "only the nodes' hooks report entries"))]
     jobs: Mutex<JobLedger>,
+    #[cfg_attr(not(kunci_inject), expect(dead_code, reason = "only the nodes' hooks report entries"))]
     pools: Mutex<PoolLedger>,
     /// Whether the run is in its lull.
     is_lull: watch::Sender<bool>,
