@@ -136,6 +136,8 @@ pub(crate) struct RedisConnection {
     discovery: Discovery,
     /// Whether the node has had no quorum since the connection began, or since it was kept for a sentinel's client.
     is_unserved: bool,
+    /// The closed name that the last command has found.
+    closed_out_of: Option<kunci_types::ResourceName>,
 }
 
 impl RedisConnection {
@@ -161,6 +163,7 @@ impl RedisConnection {
             pushes: Pushes::default(),
             discovery: Discovery::default(),
             is_unserved: server.sentinel.is_cut_off(),
+            closed_out_of: None,
             user: KeyUser {
                 server,
                 keys,
@@ -489,6 +492,8 @@ impl RedisConnection {
     fn note(&mut self, decided: &Decided) -> Result<(), Hangup> {
         self.end_tracking_exception();
         self.wire.pace.note_decided(decided);
+        let mut blocked = decided.footprint.looked.keys().take_while(|_| decided.has_met_block);
+        self.closed_out_of = blocked.find(|name| self.user.keys.is_closed(name)).cloned();
         if self.user.server.polled.note_attempt(decided) {
             self.wire.pace.note_refusal();
         }

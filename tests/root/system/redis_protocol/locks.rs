@@ -139,6 +139,24 @@ fn a_closed_list_or_number_gives_no_permit_and_takes_one_back() {
     assert_eq!([client.ask("LLEN list"), client.ask("DECR free")], [":1", ":2"]);
 }
 
+/// The loop of python-redis-lock. The lock is free, so no release sends a signal.
+#[test]
+fn a_client_that_waits_for_a_signal_after_a_closure_has_refused_it_tries_again_at_the_opening() {
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let (mut waiter, mut other) = (Client::to(nodes.address(0)), Client::to(nodes.address(0)));
+    assert_eq!(run(&mut nodes.command("close lock:job --reason repair")).code, Some(0));
+    assert_ne!(waiter.ask("SET lock:job mine NX"), "+OK");
+    let woken = std::thread::spawn(move || {
+        [waiter.ask("BLPOP lock-signal:job 0"), waiter.ask("SET lock:job mine NX")]
+    });
+    let nil = other.ask("BLPOP nothing 0.6");
+    assert!(!woken.is_finished());
+
+    assert_eq!(run(&mut nodes.command("open lock:job")).code, Some(0));
+
+    assert_eq!(woken.join().unwrap(), [nil, "+OK".to_owned()]);
+}
+
 #[test]
 fn data_is_shown_as_what_it_is_and_deleted_only_when_asked() {
     let nodes = Cluster::of(1).flags(PROTOCOLS).start();

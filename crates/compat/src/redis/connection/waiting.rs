@@ -5,6 +5,7 @@
 
 use super::pushes::{KeyChanges, watch_changes};
 use super::{Hangup, RedisConnection, Served, Unanswered, until};
+use crate::Keys;
 use crate::redis::answer::RedisAnswer;
 use crate::redis::command::{KeyCommand, awaited};
 use crate::redis::fault::CommandFault;
@@ -16,6 +17,7 @@ use futures::{FutureExt as _, StreamExt as _};
 use kunci_core::key::{KeyEvent, KeySelection};
 use kunci_types::ResourceName;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::unconstrained;
 use tokio::time::Instant;
@@ -47,6 +49,14 @@ impl AwaitedLists {
             noted?;
         }
         Ok(!std::mem::take(&mut self.filled).is_empty())
+    }
+}
+
+/// Ends when a lock that a closure has just kept from the client is open. That lock may be free, so that no release will send a signal.
+async fn opening(keys: Arc<dyn Keys>, closed: Option<ResourceName>) {
+    let Some(name) = closed else { return std::future::pending().await };
+    while keys.is_closed(&name) {
+        kunci_process::sleep(CLOSED_RETRY_EVERY).await;
     }
 }
 
@@ -89,9 +99,17 @@ impl RedisConnection {
         deadline: Option<Instant>,
     ) -> Served {
         let server = self.user.server.clone();
+        let mut opening = std::pin::pin!(opening(Arc::clone(&self.user.keys), self.closed_out_of.take()));
         let mut answer = self.pop_when_open(job, deadline).await?;
         while answer == RedisAnswer::NilList {
-            let Some(noted) = self.wait_for(lists.note_change(), deadline).await? else { break };
+            let change = async {
+                tokio::select! {
+                    biased;
+                    noted = lists.note_change() => Some(noted),
+                    () = &mut opening => None,
+                }
+            };
+            let Some(Some(noted)) = self.wait_for(change, deadline).await? else { break };
             noted?;
             if !lists.filled.is_empty() {
                 let Some(_turn) =
