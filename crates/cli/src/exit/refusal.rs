@@ -69,7 +69,10 @@ fn fix(code: Code) -> Option<&'static str> {
         Code::Cancelled => "ask again with a new request id",
         Code::Superseded => "a newer call of the same request id gets the answer",
         Code::RequestIdReused => "leave --request-id out to ask anew",
-        Code::LeaseEnded | Code::NotHolder => "stop the work that it protected, and acquire anew",
+        Code::LeaseEnded => "stop the work that it protected, and acquire anew",
+        Code::NotHolder => {
+            "name a resource that the lease has got; if you did, stop the work that it protected, and acquire anew"
+        }
         Code::OutOfPolicy => "use a value that the policy allows",
         Code::OverLimit | Code::NoLeader | Code::Overloaded => "try again in a moment",
         Code::NoQuorum => "try again in a moment; if it lasts, `kunci doctor` says what to do",
