@@ -60,7 +60,7 @@ pub use replica::status::{DISK_RESERVE_BYTES, DiskState, MemberStatus, NodeStatu
 pub use replica::submit::Submitted;
 pub use state_machine::StateMachine;
 pub use state_machine::access_in_force::AccessInForce;
-pub use state_machine::events::{Compacted, Watch};
+pub use state_machine::events::{Compacted, ScopedWatch, Watch};
 pub use state_machine::holders::LeaseEndSender;
 pub use state_machine::observer::{ObservedContent, ObservedEntry, Observer};
 pub use state_machine::tickets::{AwaitedTicket, SentTicket, TicketKind, TicketOutcome};

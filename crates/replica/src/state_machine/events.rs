@@ -3,9 +3,12 @@
 //! It is equal on every node that applied the same entries. It never waits for a slow reader: one that falls out of the ring
 //! gets an error.
 
+mod sleepers;
+
 use kunci_core::event::{Event, EventKind};
 use kunci_core::view::ClosureView;
-use kunci_types::{ResourceName, Revision, WallTime};
+use kunci_types::{ResourceName, ResourceScope, Revision, WallTime};
+use sleepers::{Sleep, Sleepers};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
@@ -16,6 +19,8 @@ const EVENTS_MAX: usize = 65_536;
 const SMALL_RING_EVENTS: usize = 1_024;
 /// How many bytes of key values the ring's events may hold together.
 const VALUE_BYTES_MAX: usize = 16 << 20;
+/// Every sleeping watch is woken once in this many events. So it can tell its client a revision that is still kept.
+const WAKE_ALL_EVERY: usize = EVENTS_MAX / 16;
 /// How many events a history looks at under the lock, for which the next entry may wait.
 const SEARCHED_AT_ONCE: usize = 1_024;
 
@@ -45,6 +50,8 @@ struct Ring {
     after: Revision,
     value_bytes: usize,
     phase: RingPhase,
+    sleepers: Sleepers,
+    events_since_waking_all: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +69,8 @@ impl Events {
             after: revision,
             value_bytes: 0,
             phase: RingPhase::Open,
+            sleepers: Sleepers::default(),
+            events_since_waking_all: 0,
         });
         Arc::new(Self { ring, newest: watch::Sender::new(revision) })
     }
@@ -69,6 +78,7 @@ impl Events {
     /// Forgets all events, since the state was replaced by one of this revision.
     pub(crate) fn reset(&self, revision: Revision) {
         let mut ring = self.ring();
+        ring.wake_all();
         ring.events.clear();
         ring.wall_times.clear();
         ring.value_bytes = 0;
@@ -87,6 +97,7 @@ impl Events {
             ring.wall_times.reserve_exact(EVENTS_MAX - length);
         }
         for event in events {
+            ring.wake_for(event);
             ring.value_bytes += event.value_bytes();
             while (ring.events.len() == EVENTS_MAX || ring.value_bytes > VALUE_BYTES_MAX)
                 && let Some(dropped) = ring.events.pop_front()
@@ -104,7 +115,10 @@ impl Events {
 
     /// Ends every watch once it has read the remaining events.
     pub(crate) fn close(&self) {
-        self.ring().phase = RingPhase::Closed;
+        let mut ring = self.ring();
+        ring.phase = RingPhase::Closed;
+        ring.wake_all();
+        drop(ring);
         self.newest.send_modify(|_| {});
     }
 
@@ -147,7 +161,7 @@ impl Events {
         let newest = self.newest.subscribe();
         let ring = self.ring();
         // Read the revision from the ring: `newest` is updated after the ring, so it is briefly stale after a reset.
-        let after = after.unwrap_or_else(|| ring.events.back().map_or(ring.after, |event| event.revision));
+        let after = after.unwrap_or_else(|| ring.newest());
         ring.next_after(after)?;
         Ok(Watch { events: Arc::clone(self), newest, after })
     }
@@ -159,6 +173,31 @@ impl Events {
 }
 
 impl Ring {
+    fn newest(&self) -> Revision {
+        self.events.back().map_or(self.after, |event| event.revision)
+    }
+
+    /// Wakes the watches that an event may concern, before it is added.
+    fn wake_for(&mut self, event: &Event) {
+        self.events_since_waking_all += 1;
+        match &event.kind {
+            _ if self.events_since_waking_all >= WAKE_ALL_EVERY => self.wake_all(),
+            EventKind::Resource { resource, .. } => self.sleepers.wake(resource, self.newest()),
+            EventKind::Znode { .. } => {}
+            EventKind::Closed(_)
+            | EventKind::Opened { .. }
+            | EventKind::Cell(_)
+            | EventKind::PolicyChanged
+            | EventKind::RevisionRaised
+            | EventKind::AccessChanged => self.wake_all(),
+        }
+    }
+
+    fn wake_all(&mut self) {
+        self.events_since_waking_all = 0;
+        self.sleepers.wake_all(self.newest());
+    }
+
     fn look_after(&self, after: Revision) -> (Result<Option<Event>, Compacted>, RingPhase) {
         (self.next_after(after), self.phase)
     }
@@ -195,6 +234,11 @@ pub struct Watch {
 }
 
 impl Watch {
+    /// This reader, for a client that wants only the events of some resources.
+    pub fn of_scope(self, scope: ResourceScope) -> ScopedWatch {
+        ScopedWatch { events: self.events, after: self.after, scope, sleep: None }
+    }
+
     /// Waits for the next event.
     ///
     /// `None` once the replica has stopped. Safe to drop while it waits: nothing is lost.
@@ -227,10 +271,63 @@ impl Watch {
     }
 }
 
+/// A reader that sleeps through the events of znodes, and of resources outside its scope. It still returns those that it finds
+/// while it is awake.
+#[derive(Debug)]
+pub struct ScopedWatch {
+    events: Arc<Events>,
+    after: Revision,
+    scope: ResourceScope,
+    sleep: Option<Sleep>,
+}
+
+impl ScopedWatch {
+    /// As [`Watch::next`].
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn next(&mut self) -> Option<Result<Event, Compacted>> {
+        loop {
+            if let Some(sleep) = &mut self.sleep {
+                let missed_nothing_until = (&mut sleep.woken).await.unwrap_or(Revision::ZERO);
+                (self.after, self.sleep) = (self.after.max(missed_nothing_until), None);
+            }
+            let mut ring = self.events.ring();
+            match ring.look_after(self.after) {
+                (Err(compacted), _) => return Some(Err(compacted)),
+                (Ok(Some(event)), _) => {
+                    self.after = event.revision;
+                    return Some(Ok(event));
+                }
+                (Ok(None), RingPhase::Closed) => return None,
+                (Ok(None), RingPhase::Open) => self.sleep = Some(ring.sleepers.add(&self.scope)),
+            }
+        }
+    }
+
+    /// The revision up to which it has returned all events of its scope.
+    pub fn position(&self) -> Revision {
+        let ring = self.events.ring();
+        let is_asleep = self.sleep.as_ref().is_some_and(|sleep| sleep.woken.is_empty());
+        if is_asleep { self.after.max(ring.newest()) } else { self.after }
+    }
+}
+
+impl Drop for ScopedWatch {
+    fn drop(&mut self) {
+        if let Some(sleep) = &self.sleep {
+            self.events.ring().sleepers.remove(&self.scope, sleep);
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kunci_types::ClusterTime;
+    use futures::FutureExt as _;
+    use kunci_core::RequestKey;
+    use kunci_core::event::{Requester, ResourceChange};
+    use kunci_types::{Caller, ClusterTime, LeaseId, LockMode, Owner, RequestId};
 
     fn event(revision: u64) -> Event {
         let revision = Revision::new(revision).unwrap();
@@ -250,6 +347,44 @@ mod tests {
     }
 
     #[test]
+    fn a_scoped_watch_sleeps_through_more_events_than_are_kept_and_misses_none_of_its_own() {
+        let request = RequestKey::new(&Caller::Unproven(Owner::from_log("o")), &RequestId::from_log("r"));
+        let about = |name: &str, revision| {
+            let kind = EventKind::Resource {
+                resource: ResourceName::from_log(name),
+                owner: Owner::from_log("o"),
+                mode: LockMode::Exclusive,
+                change: ResourceChange::Queued,
+                span: None,
+                requester: Requester::Request {
+                    request: request.clone(),
+                    lease_id: LeaseId::from_bytes([0; 16]),
+                    address: None,
+                    session: None,
+                },
+            };
+            Event { kind, ..event(revision) }
+        };
+        let events = Events::new(Revision::ZERO);
+        let mut watch = events.watch(None).unwrap().of_scope(ResourceScope::Prefix("a/".into()));
+        let mut next = || watch.next().now_or_never().map(|next| next.unwrap().unwrap().revision.get());
+        let (others, mut returned) = (2 * EVENTS_MAX as u64, 0);
+        for revision in 1..=others {
+            returned += std::iter::from_fn(&mut next).count();
+            events.add(&[about("ab/1", revision)], None);
+        }
+        returned += std::iter::from_fn(&mut next).count();
+        assert_eq!(returned, 2 * EVENTS_MAX / WAKE_ALL_EVERY);
+
+        events.add(&[about("b/1", others + 1), about("a/1", others + 2)], None);
+        assert_eq!([next(), next()], [Some(others + 2), None]);
+        events.add(&[about("b/1", others + 3)], None);
+        assert_eq!(watch.position().get(), others + 3);
+        drop(watch);
+        assert!(events.ring().sleepers.is_empty());
+    }
+
+    #[test]
     fn ready_events_are_taken_once_and_in_order() {
         let events = Events::new(Revision::ZERO);
         events.add(&[1, 2, 5, 6].map(event), None);
@@ -263,7 +398,7 @@ mod tests {
     #[tokio::test]
     async fn a_history_that_is_searched_in_slices_has_each_event_once() {
         let name = ResourceName::from_log("a");
-        let kind = EventKind::Opened { scope: kunci_types::ResourceScope::Resource(name.clone()), id: None };
+        let kind = EventKind::Opened { scope: ResourceScope::Resource(name.clone()), id: None };
         let all: Vec<_> = (1..=3 * SEARCHED_AT_ONCE as u64)
             .map(|count| Event { kind: kind.clone(), ..event(64 * count) })
             .collect();

@@ -187,7 +187,7 @@ impl Keys for ClientKeys {
             let place = watchers.take_place(self.source.address)?;
             let revision = self.admitted(Some(keys.clone())).await?;
             let wanted = watch::WantedWatch { keys, after: after.unwrap_or(revision), admitted_at: revision };
-            watch::begin(wanted, route, watchers, self.source.clone(), place)
+            watch::begin(wanted, route, self.source.clone(), place)
         })
     }
 

@@ -134,7 +134,7 @@ impl ForeignServers {
             let Some(server) = &self.zookeeper else { return };
             // The responses that are in progress at a stop still need events.
             let (route, watchers) = (self.route.clone(), Arc::clone(&self.tree_watchers));
-            let events = kunci_process::spawn(async move { dispatch(&route, &*watchers).await });
+            let events = kunci_process::spawn(async move { dispatch(&route, &watchers).await });
             let log = LogThrottle::default();
             server
                 .accept(zookeeper, ZooKeeperServer::serve, accounts, &stop, &|_, text| {
@@ -143,11 +143,6 @@ impl ForeignServers {
                 .await;
             events.abort();
         };
-        // A task of its own, so that a flood of events doesn't delay new connections.
-        let (route, watchers) = (self.route.clone(), Arc::clone(&self.watchers));
-        kunci_process::spawn(async move {
-            route.stopping().run_until_cancelled(dispatch(&route, &*watchers)).await;
-        });
         tokio::join!(redis, etcd, zookeeper);
     }
 }

@@ -1,6 +1,5 @@
 //! Tests of the protocols' names, and of watches on a real replica.
 
-use super::events;
 use super::keys::RoutedNode;
 use super::watchers::KeyWatchers;
 use crate::http::{HttpLimits, HttpServer};
@@ -35,13 +34,8 @@ impl WatchedNode {
         http.enter(Service::new(replica.clone()));
         let (route, watchers) =
             (http.routing().key_route(), KeyWatchers::new(watches_max, Arc::clone(&http.routing().memory)));
-        let node = RoutedNode::new(
-            OldSystem::Redis,
-            route.clone(),
-            Arc::clone(&watchers),
-            ProtocolMeasures::new(&SharedSlots::new(1)),
-        );
-        tokio::spawn(async move { events::dispatch(&route, &*watchers).await });
+        let node =
+            RoutedNode::new(OldSystem::Redis, route, watchers, ProtocolMeasures::new(&SharedSlots::new(1)));
         Self { keys: node.keys_for(&ProtocolClient::default(), None), replica, _data: data }
     }
 
@@ -113,7 +107,7 @@ async fn a_watch_without_changes_reports_its_progress_before_the_node_forgets_it
     let mut quiet = node.keys.watch(one("quiet"), None).await.unwrap();
     let names: Vec<_> = (0..64).map(|number| format!("busy/{number}")).collect();
     let names: Vec<_> = names.iter().map(String::as_str).collect();
-    while node.put(&names).await <= super::watchers::PROGRESS_EVERY {}
+    while node.put(&names).await <= 2 * super::watchers::PROGRESS_EVERY {}
 
     let progress = tokio::select! {
         event = quiet.events.next() => panic!("{event:?}"),

@@ -3,16 +3,15 @@
 //! It misses no change, repeats none, and ends when its client loses the right to read. On a node that is behind the leader, it
 //! waits.
 
-use super::watchers::{KeyWatchers, WaitingWatch, WatchPlace, is_progress_due};
+use super::watchers::{WatchPlace, is_progress_due};
 use crate::routing::KeyRoute;
 use crate::service::{CallSource, Service};
 use futures::stream::unfold;
 use kunci_api::wire::Problem;
 use kunci_compat::{KeyWatch, ProtocolResult};
 use kunci_core::key::{CHANNEL_SUFFIX, KeyEvent, KeySelection};
-use kunci_replica::{AccessInForce, Compacted};
-use kunci_types::Revision;
-use std::sync::Arc;
+use kunci_replica::{AccessInForce, Compacted, ScopedWatch};
+use kunci_types::{ResourceScope, Revision};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -32,7 +31,7 @@ pub(super) struct WantedWatch {
 struct KeyWatcher {
     wanted: WantedWatch,
     service: Service,
-    watchers: Arc<KeyWatchers>,
+    events: ScopedWatch,
     source: CallSource,
     access: watch::Receiver<AccessInForce>,
     /// Whether the client's right was checked against the rules that `access` saw last.
@@ -47,21 +46,26 @@ struct KeyWatcher {
 pub(super) fn begin(
     wanted: WantedWatch,
     route: &KeyRoute,
-    watchers: &Arc<KeyWatchers>,
     source: CallSource,
     place: WatchPlace,
 ) -> ProtocolResult<KeyWatch> {
     let service = route.service()?.clone();
     service.check_watch_after_import(&wanted.keys, wanted.after, wanted.admitted_at)?;
     service.check_shows_watched(&wanted.keys, wanted.admitted_at)?;
-    service.watch_here(wanted.after).map_err(|compacted| service.compacted(compacted))?;
+    let events = service.watch_here(wanted.after).map_err(|compacted| service.compacted(compacted))?;
+    let events = events.of_scope(match &wanted.keys {
+        KeySelection::One(name) => ResourceScope::Resource(name.clone()),
+        KeySelection::OfEtcd(prefix) | KeySelection::WithoutSession(prefix) => {
+            ResourceScope::Prefix(prefix.clone())
+        }
+    });
     let (revision, (progress, reported)) = (wanted.admitted_at, watch::channel(wanted.after));
     let watcher = KeyWatcher {
         wanted,
         progress,
         access: service.access_in_force(),
         service,
-        watchers: Arc::clone(watchers),
+        events,
         source,
         is_checked: false,
         stop: route.stopping().clone(),
@@ -84,62 +88,35 @@ pub(super) fn begin(
 impl KeyWatcher {
     /// The next change; none when the node stops.
     async fn next(&mut self) -> ProtocolResult<Option<KeyEvent>> {
-        while !self.stop.is_cancelled() {
-            match self.watchers.wait(&self.wanted.keys, self.wanted.after) {
-                Ok(waiting) => self.wait(waiting).await?,
-                Err(until) => {
-                    if let Some(event) = self.read_until(until).await? {
-                        // The rules change before the events of their entry are published, so no event is sent after the right
-                        // has ended.
-                        self.check_right()?;
-                        return Ok(Some(event));
-                    }
-                }
-            }
-        }
-        Ok(None)
-    }
-
-    async fn wait(&mut self, mut waiting: WaitingWatch) -> ProtocolResult<()> {
         loop {
             self.check_right()?;
             if is_progress_due(&self.service, *self.progress.borrow(), self.wanted.after) {
                 self.progress.send_replace(self.wanted.after);
             }
-            tokio::select! {
+            // Once the replica has stopped, no event comes any more, and the stop follows.
+            let next = tokio::select! {
                 biased;
-                () = self.stop.cancelled() => return Ok(()),
-                Ok(()) = self.access.changed() => self.is_checked = false,
-                missed_nothing_until = waiting.woken() => {
-                    self.wanted.after = self.wanted.after.max(missed_nothing_until);
-                    return Ok(());
+                () = self.stop.cancelled() => return Ok(None),
+                Ok(()) = self.access.changed() => {
+                    self.is_checked = false;
+                    continue;
                 }
-            }
-        }
-    }
-
-    /// The first change of its keys among the events up to `until`, which this node has applied.
-    async fn read_until(&mut self, until: Revision) -> ProtocolResult<Option<KeyEvent>> {
-        let compacted = |compacted| self.service.compacted(compacted);
-        let mut events = self.service.watch_here(self.wanted.after).map_err(compacted)?;
-        while self.wanted.after < until {
-            let Some(event) = events.next().await.transpose().map_err(compacted)? else {
-                // The replica has stopped, so no event will come any more.
-                self.stop.cancelled().await;
-                break;
+                Some(next) = self.events.next() => next,
             };
+            let event = next.map_err(|compacted| self.service.compacted(compacted))?;
             self.wanted.after = event.revision;
             if event.moved_shard().is_some_and(|shard| is_in_namespace(&self.wanted.keys, &shard.namespace)) {
                 self.service.check_shows_watched(&self.wanted.keys, event.revision)?;
                 // The keys have come here, or back, and another cell has some of their changes.
-                return Err(compacted(Compacted { oldest: event.revision }).into());
+                return Err(self.service.compacted(Compacted { oldest: event.revision }).into());
             }
             if let Some(change) = event.of_key(&self.wanted.keys) {
+                // The rules change before the events of their entry are published, so no event is sent after the right has ended.
+                self.check_right()?;
                 return Ok(Some(change));
             }
             tokio::task::consume_budget().await;
         }
-        Ok(None)
     }
 
     fn check_right(&mut self) -> ProtocolResult<()> {

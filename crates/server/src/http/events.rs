@@ -21,7 +21,7 @@ use kunci_api::wire::{Code, EventBody, Invalid, Problem};
 use kunci_core::event::{Event, EventKind};
 use kunci_core::view::ClosureView;
 use kunci_process::{Slot, sleep};
-use kunci_replica::{Compacted, Lead, Watch};
+use kunci_replica::{Compacted, Lead, ScopedWatch};
 use kunci_types::{ResourceScope, Revision};
 use std::convert::Infallible;
 use std::fmt::Write as _;
@@ -65,19 +65,10 @@ pub(super) async fn events(
         context.service.refuse(problem)
     })?;
     let Stamped { body, position } = context.service.watch(after, &prefix, &from).await?;
-    let (watch, after, admitted) = body;
-    let lead = context.service.lead_changes();
-    let stream = EventStream {
-        context,
-        lead,
-        watch,
-        prefix,
-        gone,
-        admitted,
-        seen: after,
-        last_sent: None,
-        _place: place,
-    };
+    let (watch, admitted) = body;
+    let (watch, lead) =
+        (watch.of_scope(ResourceScope::Prefix(prefix.as_str().into())), context.service.lead_changes());
+    let stream = EventStream { context, lead, watch, prefix, gone, admitted, last_sent: None, _place: place };
     let chunks = unfold(Some(stream), |stream| async {
         let (chunk, stream) = stream?.next().await?;
         Some((Ok::<_, Infallible>(Bytes::from(chunk)), stream))
@@ -125,12 +116,10 @@ fn last(problem: &Problem) -> String {
 struct EventStream {
     context: HandlerContext,
     lead: watch::Receiver<Lead>,
-    watch: Watch,
+    watch: ScopedWatch,
     prefix: String,
     gone: PeerClosed,
     admitted: AdmittedCall,
-    /// The events up to this revision were sent, or the reader doesn't want them.
-    seen: Revision,
     /// The last id that was sent.
     last_sent: Option<Revision>,
     _place: Slot,
@@ -160,7 +149,7 @@ impl EventStream {
     async fn next(mut self) -> Option<(String, Option<Self>)> {
         if self.last_sent.is_none() {
             // Sent at once, so that the reader knows that it is connected, and from which revision to resume if it reconnects.
-            let chunk = format!("retry: 1000\n: after revision {}\n", self.seen) + &self.place();
+            let chunk = format!("retry: 1000\n: after revision {}\n", self.watch.position()) + &self.place();
             return Some((chunk, Some(self)));
         }
         let mut chunk = String::new();
@@ -216,7 +205,6 @@ impl EventStream {
     }
 
     fn push(&mut self, event: &Event, chunk: &mut String) {
-        self.seen = event.revision;
         let is_wanted = match &event.kind {
             EventKind::Resource { resource, .. } => resource.as_str().starts_with(&self.prefix),
             EventKind::Closed(ClosureView { scope, .. }) | EventKind::Opened { scope, .. } => {
@@ -239,10 +227,7 @@ impl EventStream {
 
     /// An id without data. The reader gets no event, but its position moves past the events that it didn't want.
     fn place(&mut self) -> String {
-        if self.last_sent == Some(self.seen) {
-            return "\n".to_owned();
-        }
-        self.last_sent = Some(self.seen);
-        format!("id: {}\n\n", self.seen)
+        let seen = self.watch.position();
+        if self.last_sent.replace(seen) == Some(seen) { "\n".to_owned() } else { format!("id: {seen}\n\n") }
     }
 }

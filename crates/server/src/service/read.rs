@@ -298,7 +298,7 @@ impl Service {
         Ok(stamped(&answered, |revision| PolicyAnswer { policy, policy_revision, revision }))
     }
 
-    /// Watches events after a revision, or from now on, and returns the revision after which the watch starts. The reader may see
+    /// Watches events after a revision, or from now on. The reader may see
     /// only events of resources whose names begin with `prefix`, and only while it has the right to.
     ///
     /// # Errors
@@ -309,7 +309,7 @@ impl Service {
         after: Option<Revision>,
         prefix: &str,
         from: &CallSource,
-    ) -> Outcome<(Watch, Revision, AdmittedCall)> {
+    ) -> Outcome<(Watch, AdmittedCall)> {
         let admitted = self.admit(from, CallKind::Events, ResourceScope::Prefix(prefix.into())).await?;
         let answered = self.read_unless(&admitted, unconfirmed, |_| ()).await?;
         let after = after.unwrap_or(answered.revision);
@@ -322,7 +322,7 @@ impl Service {
             return Err(self.refused_at(Problem::new(Code::OtherHistory, detail), &answered));
         }
         match self.replica.watch(Some(after)) {
-            Ok(watch) => Ok(Stamped { body: (watch, after, admitted), position: answered.position }),
+            Ok(watch) => Ok(Stamped { body: (watch, admitted), position: answered.position }),
             Err(compacted) => Err(self.refused_at(self.compacted(compacted), &answered)),
         }
     }

@@ -6,7 +6,7 @@ use crate::races;
 use crate::raft_types::LogId;
 use crate::replica::Replica;
 use kunci_core::command::{Command, Entry, RaiseRevision};
-use kunci_types::Revision;
+use kunci_types::{ResourceScope, Revision};
 
 fn revision(replica: &Replica) -> Revision {
     replica.parts.machine.view(|state| state.table.revision())
@@ -73,6 +73,23 @@ fn a_watch_is_told_when_a_snapshot_has_skipped_its_events() {
         let watcher = beside(&replica, async move |_| watch.next().await);
         install_a_snapshot(&replica);
 
+        assert_eq!(watcher.await.unwrap().unwrap().unwrap_err().oldest, revision(&replica));
+    });
+}
+
+#[test]
+fn a_watch_that_sleeps_is_woken_by_an_event_of_its_scope_and_by_a_snapshot() {
+    holds(async || {
+        let replica = Replica::leading(None).await;
+        let mut watch = replica.watch(None).unwrap().of_scope(ResourceScope::everything());
+
+        let watcher = beside(&replica, async move |_| (watch.next().await, watch));
+        let token = replica.grant(1).await.token;
+        let (first, mut watch) = watcher.await.unwrap();
+        let watcher = beside(&replica, async move |_| watch.next().await);
+        install_a_snapshot(&replica);
+
+        assert_eq!(first.unwrap().unwrap().revision.token(), token);
         assert_eq!(watcher.await.unwrap().unwrap().unwrap_err().oldest, revision(&replica));
     });
 }
