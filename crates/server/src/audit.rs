@@ -21,6 +21,7 @@ mod read;
 mod reduce;
 mod scan;
 mod search;
+mod sieve;
 mod subject;
 mod tail;
 #[cfg(test)]
@@ -37,6 +38,7 @@ pub use read::{Backward, Forward};
 pub use scan::AuditCursor;
 pub(crate) use scan::{AuditScan, ScanStart};
 pub use search::{FoundRecords, Search, SearchFilter};
+pub use sieve::LineSieve;
 
 use kunci_core::command::Command;
 use kunci_core::reply::Reply;

@@ -13,7 +13,7 @@ use crate::output::{Form, Output};
 use crate::text::duration;
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser};
-use kunci_server::audit::{Backward, Forward, HeldAt, SearchFilter, files_of, now_ms, time_ms};
+use kunci_server::audit::{Backward, Forward, HeldAt, LineSieve, SearchFilter, files_of, now_ms, time_ms};
 use kunci_server::config::{GivenValue, Setting};
 use kunci_types::SessionId;
 use std::io;
@@ -187,6 +187,7 @@ fn read_files(args: &AuditArgs, directory: &Path, output: &Output) -> Result<Exi
         return held::print(resource, &found, output).map(|()| Exit::Done);
     }
     let sought = args.sought();
+    let sieve = LineSieve::of(&sought);
     // The file is opened before the older ones are read, so that no record is missed in between.
     let mut following =
         args.follow.then(|| follow::Following::begin(directory)).transpose().map_err(failed)?;
@@ -198,14 +199,16 @@ fn read_files(args: &AuditArgs, directory: &Path, output: &Output) -> Result<Exi
             while records.len() < last
                 && let Some(line) = lines.next().map_err(failed)?
             {
-                records.extend(sought.read(line));
+                if sieve.passes(line) {
+                    records.extend(sought.read(line));
+                }
             }
             for record in records.iter().rev() {
                 show::record(record, output)?;
             }
         }
         None => {
-            for line in Forward::open(&places) {
+            for line in Forward::open(&places).through(sieve) {
                 if let Some(record) = sought.read(&line.map_err(failed)?) {
                     show::record(&record, output)?;
                 }

@@ -4,10 +4,10 @@ use super::files::AuditFile;
 use super::line::is_of_kind;
 use super::queued_key::{lock_of_key, name_in_lines};
 use super::read::{Forward, wall_time_of};
-use super::search::contains;
 use super::tail::ms_of;
 use kunci_api::wire::AuditRecord;
 use kunci_types::{AuditKind, LeaseEnd};
+use memchr::memmem::Finder;
 use std::io;
 
 /// The holder of a resource at a time, according to the audit log.
@@ -137,14 +137,15 @@ impl HeldAt {
     /// # Errors
     /// When they can't be read.
     pub fn find(places: &[AuditFile], resource: &str, at_ms: u64) -> io::Result<Self> {
-        let (sought, mut search) = (name_in_lines(resource), HolderSearch::new(resource, at_ms));
+        let (sought, mut search) =
+            (Finder::new(&name_in_lines(resource)).into_owned(), HolderSearch::new(resource, at_ms));
         let (reduced, whole) = places.split_at(places.partition_point(|place| place.is_reduced));
         let whole = Forward::open(whole);
         for (lines, is_whole) in [(Forward::open(reduced), false), (whole, true)] {
             search.is_in_whole_file = is_whole;
             for line in lines {
                 let line = line?;
-                if (is_of_kind(&line, AuditKind::Gap) || contains(&line, &sought))
+                if (is_of_kind(&line, AuditKind::Gap) || sought.find(&line).is_some())
                     && let Ok(record) = serde_json::from_slice(&line)
                 {
                     search.take(record);

@@ -3,6 +3,8 @@
 //! The length of a line is limited. A file that is rotated during the read is still read.
 
 use super::files::AuditFile;
+use super::sieve::LineSieve;
+use memchr::memrchr;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _};
 use std::os::unix::fs::FileExt as _;
@@ -18,6 +20,7 @@ const HEAD_BYTES: usize = 256;
 /// Reads files from the first line to the last.
 pub struct Forward {
     files: Vec<BufReader<File>>,
+    sieve: LineSieve,
 }
 
 impl Forward {
@@ -25,7 +28,16 @@ impl Forward {
     pub fn open(places: &[AuditFile]) -> Self {
         // Opened newest first, so that a file that is rotated meanwhile is found under its old name or its new one.
         let files = places.iter().rev().filter_map(|place| File::open(&place.path).ok());
-        Self { files: files.map(|file| BufReader::with_capacity(BLOCK_BYTES, file)).collect() }
+        Self {
+            files: files.map(|file| BufReader::with_capacity(BLOCK_BYTES, file)).collect(),
+            sieve: LineSieve::default(),
+        }
+    }
+
+    /// Leaves out most of the lines that don't pass a sieve.
+    #[must_use]
+    pub fn through(self, sieve: LineSieve) -> Self {
+        Self { sieve, ..self }
     }
 }
 
@@ -35,7 +47,7 @@ impl Iterator for Forward {
     fn next(&mut self) -> Option<Self::Item> {
         let mut line = Vec::new();
         while let Some(file) = self.files.last_mut() {
-            match read_line(file, &mut line) {
+            match self.sieve.skip(file).and_then(|_| read_line(file, &mut line)) {
                 Ok(true) => return Some(Ok(line)),
                 Ok(false) => drop(self.files.pop()),
                 Err(error) => return Some(Err(error)),
@@ -117,7 +129,7 @@ impl Backward {
             let Some((file, left)) = self.files.last_mut() else { return Ok(None) };
             let ended = self.block.last() == Some(&b'\n');
             let body = self.block.len() - usize::from(ended);
-            let begins = self.block.get(..body).and_then(|body| body.iter().rposition(|byte| *byte == b'\n'));
+            let begins = self.block.get(..body).and_then(|body| memrchr(b'\n', body));
             let begins = match begins {
                 Some(before) => before + 1,
                 // A line begins at the start of the file. An overlong line is cut here too.
@@ -137,7 +149,8 @@ impl Backward {
                     continue;
                 }
             };
-            self.line = self.block.split_off(begins);
+            self.line.clear();
+            self.line.extend(self.block.drain(begins..));
             if ended {
                 self.line.pop();
             }

@@ -6,6 +6,7 @@
 use super::files::files_of;
 use super::read::{BLOCK_BYTES, Backward, read_line, wall_time_of};
 use super::search::SearchFilter;
+use super::sieve::LineSieve;
 use kunci_api::wire::{AuditRecord, AuditScanBody};
 use kunci_types::AuditKind;
 use std::fs::File;
@@ -92,13 +93,17 @@ impl AuditScan {
         };
         let mut file = BufReader::with_capacity(BLOCK_BYTES, File::open(path)?);
         let start = file.seek(SeekFrom::Start(from.offset.min(file.get_ref().metadata()?.len())))?;
-        let (mut line, mut offset) = (Vec::new(), start);
+        let (mut line, mut offset, sieve) = (Vec::new(), start, LineSieve::of(&self.sought));
         while page.records.len() < self.limit && offset - start < SCANNED_BYTES_MAX {
+            // The first line gives the page its first time.
+            if offset > start {
+                offset += sieve.skip(&mut file)?;
+            }
             if !read_line(&mut file, &mut line)? {
                 return Ok(later.unwrap_or(AuditCursor { offset, ..from }));
             }
             offset += line.len() as u64 + 1;
-            self.take(&line, page);
+            self.take(&line, &sieve, page);
         }
         Ok(AuditCursor { offset: file.stream_position()?, ..from })
     }
@@ -112,9 +117,9 @@ impl AuditScan {
         if let Some((_, path)) = files.iter().find(|(number, _)| *number == from.file) {
             let file = File::open(path)?;
             let start = from.offset.min(file.metadata()?.len());
-            let mut lines = Backward::open_file(file, start);
+            let (mut lines, sieve) = (Backward::open_file(file, start), LineSieve::of(&self.sought));
             while let Some(placed) = lines.next_with_begin()? {
-                self.take(placed.line, page);
+                self.take(placed.line, &sieve, page);
                 if page.records.len() >= self.limit || start - placed.begins >= SCANNED_BYTES_MAX {
                     return Ok(AuditCursor { offset: placed.begins, ..from });
                 }
@@ -123,8 +128,10 @@ impl AuditScan {
         files.iter().rfind(|(number, _)| *number < from.file).map_or(Ok(AuditCursor::default()), end_of)
     }
 
-    fn take(&self, line: &[u8], page: &mut AuditScanBody) {
-        page.records.extend(self.sought.read(line));
+    fn take(&self, line: &[u8], sieve: &LineSieve, page: &mut AuditScanBody) {
+        if sieve.passes(line) {
+            page.records.extend(self.sought.read(line));
+        }
         match (wall_time_of(line), &mut page.wall_times[..]) {
             (Some(time), [_, last]) => time.clone_into(last),
             (Some(time), _) => page.wall_times.extend(iter::repeat_n(time.to_owned(), 2)),

@@ -3,9 +3,9 @@
 //! A record's "place" is `<index of its log entry>.<number in that entry>`. It is also the cursor for continuing a search.
 
 use super::files::{AuditFile, files_of};
-use super::line::is_of_kind;
-use super::queued_key::{lock_of_key, name_in_lines};
+use super::queued_key::lock_of_key;
 use super::read::{Backward, Forward, text_in_head, wall_time_of};
+use super::sieve::LineSieve;
 use super::tail::{ms_of, parse_at};
 use kunci_api::wire::AuditRecord;
 use kunci_types::{AuditKind, LogIndex, SessionId};
@@ -41,18 +41,6 @@ pub struct SearchFilter {
 impl SearchFilter {
     /// Parses a line if it may match. Gap records always match, because the reader must know of them.
     pub fn read(&self, line: &[u8]) -> Option<AuditRecord> {
-        // Most lines are ruled out without being parsed.
-        if let Some(resource) = &self.resource
-            && !contains(line, &name_in_lines(resource))
-            && ![AuditKind::Gap, AuditKind::Closed, AuditKind::Opened]
-                .iter()
-                .any(|kind| is_of_kind(line, *kind))
-        {
-            return None;
-        }
-        if self.session.is_some() && !contains(line, b"\"sessionId\"") && !is_of_kind(line, AuditKind::Gap) {
-            return None;
-        }
         let is_sought =
             |kind: &[u8]| self.kinds.is_empty() || self.kinds.iter().any(|one| one.as_bytes() == kind);
         if !(text_in_head(line, b"{\"kind\":\"").is_none_or(is_sought)
@@ -108,16 +96,6 @@ fn ip_of(record: &AuditRecord) -> Option<IpAddr> {
     Some(record.address.as_ref()?.parse::<SocketAddr>().ok()?.ip())
 }
 
-pub(super) fn contains(line: &[u8], sought: &[u8]) -> bool {
-    // Searching for the name's first letter finds fewer false matches than searching for the quotation mark.
-    let Some(first) = sought.get(1) else { return true };
-    let rest = sought.get(1..).unwrap_or_default();
-    line.iter()
-        .enumerate()
-        .filter(|(_, byte)| *byte == first)
-        .any(|(at, _)| line.get(at..).is_some_and(|line| line.starts_with(rest)))
-}
-
 /// A search from the newest record to the oldest.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Search {
@@ -161,7 +139,7 @@ impl Search {
         {
             places.pop();
         }
-        let mut lines = Backward::open(&places)?;
+        let (mut lines, sieve) = (Backward::open(&places)?, LineSieve::of(&self.sought));
         // The bytes scanned before the cursor was reached. They don't count against `bytes_max`.
         let mut skipped = None;
         // The last place that was passed. A record without a place of its own sorts before it.
@@ -177,7 +155,9 @@ impl Search {
             } else if before.is_some() && passed.is_none() {
                 continue;
             }
-            found.records.extend(self.sought.read(line));
+            if sieve.passes(line) {
+                found.records.extend(self.sought.read(line));
+            }
             let skipped = *skipped.get_or_insert(lines_scanned);
             let is_full = found.records.len() >= self.limit || lines_scanned - skipped >= self.bytes_max;
             if let (true, Some((index, number))) = (is_full, passed) {
