@@ -5,4 +5,5 @@ pub(crate) mod call_error;
 pub(crate) mod connector;
 pub(crate) mod endpoints;
 pub(crate) mod http;
+mod provider;
 pub(crate) mod tls;
