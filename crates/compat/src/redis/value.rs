@@ -37,24 +37,34 @@ impl RedisType {
         }
     }
 
-    /// A value of this type. Each part is stored as a length of two bytes, little-endian, and its bytes.
+    /// A value of this type.
     pub(crate) fn of_parts(self, parts: &[Bytes]) -> CommandResult<KeyValue> {
         let size = parts.iter().map(|part| size_of::<u16>() + part.len()).sum();
         check_size(size, COLLECTION_BYTES_MAX)?;
         let mut bytes = Vec::with_capacity(size);
-        for part in parts {
-            check_size(part.len(), VALUE_BYTES_MAX)?;
-            bytes.extend(u16::try_from(part.len()).unwrap_or(u16::MAX).to_le_bytes());
-            bytes.extend_from_slice(part);
-        }
+        parts.iter().try_for_each(|part| push_part(&mut bytes, part))?;
+        self.of_stored_parts(&bytes)
+    }
+
+    /// A value of this type, from what [`push_part`] has written.
+    pub(crate) fn of_stored_parts(self, bytes: &[u8]) -> CommandResult<KeyValue> {
+        check_size(bytes.len(), COLLECTION_BYTES_MAX)?;
         let (form, tag) = match self {
             Self::Hash => (ValueForm::Hash, ValueTag::NONE),
             Self::String | Self::List => (ValueForm::List, ValueTag::NONE),
             Self::Set => (ValueForm::List, ValueTag::SET),
             Self::SortedSet => (ValueForm::List, ValueTag::SORTED_SET),
         };
-        Ok(tag.on(KeyValue::from_log(form, &bytes)))
+        Ok(tag.on(KeyValue::from_log(form, bytes)))
     }
+}
+
+/// Each part is stored as a length of two bytes, little-endian, and its bytes.
+pub(crate) fn push_part(bytes: &mut Vec<u8>, part: &[u8]) -> CommandResult<()> {
+    check_size(part.len(), VALUE_BYTES_MAX)?;
+    bytes.extend(u16::try_from(part.len()).unwrap_or(u16::MAX).to_le_bytes());
+    bytes.extend_from_slice(part);
+    Ok(())
 }
 
 /// A value with these bytes.
