@@ -10,6 +10,7 @@ use kunci_core::view::ClosureView;
 use kunci_types::{ResourceName, ResourceScope, Revision, WallTime};
 use sleepers::{Sleep, Sleepers};
 use std::collections::VecDeque;
+use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
@@ -19,9 +20,9 @@ const EVENTS_MAX: usize = 65_536;
 const SMALL_RING_EVENTS: usize = 1_024;
 /// How many bytes of key values the ring's events may hold together.
 const VALUE_BYTES_MAX: usize = 16 << 20;
-/// Every sleeping watch is woken once in this many events. So it can tell its client a revision that is still kept.
-const WAKE_ALL_EVERY: usize = EVENTS_MAX / 16;
-/// How many events a history looks at under the lock, for which the next entry may wait.
+/// A watch without events is reminded once in this many, so that it can tell its client a revision that is still kept.
+const REMIND_EVERY: usize = EVENTS_MAX / 8;
+/// How many events a history or a watch looks at under the lock, for which the next entry may wait.
 const SEARCHED_AT_ONCE: usize = 1_024;
 
 /// A watcher asked for events that are no longer kept.
@@ -39,6 +40,7 @@ pub struct Compacted {
 pub(crate) struct Events {
     ring: Mutex<Ring>,
     newest: watch::Sender<Revision>,
+    reminder: watch::Sender<()>,
 }
 
 #[derive(Debug)]
@@ -51,7 +53,7 @@ struct Ring {
     value_bytes: usize,
     phase: RingPhase,
     sleepers: Sleepers,
-    events_since_waking_all: usize,
+    events_since_reminder: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,9 +72,9 @@ impl Events {
             value_bytes: 0,
             phase: RingPhase::Open,
             sleepers: Sleepers::default(),
-            events_since_waking_all: 0,
+            events_since_reminder: 0,
         });
-        Arc::new(Self { ring, newest: watch::Sender::new(revision) })
+        Arc::new(Self { ring, newest: watch::Sender::new(revision), reminder: watch::Sender::new(()) })
     }
 
     /// Forgets all events, since the state was replaced by one of this revision.
@@ -109,8 +111,13 @@ impl Events {
             ring.events.push_back(event.clone());
             ring.wall_times.push_back(wall_time);
         }
+        let since_reminder = ring.events_since_reminder + events.len();
+        ring.events_since_reminder = since_reminder % REMIND_EVERY;
         drop(ring);
         self.newest.send_replace(newest);
+        if since_reminder >= REMIND_EVERY {
+            self.reminder.send_replace(());
+        }
     }
 
     /// Ends every watch once it has read the remaining events.
@@ -177,24 +184,17 @@ impl Ring {
         self.events.back().map_or(self.after, |event| event.revision)
     }
 
-    /// Wakes the watches that an event may concern, before it is added.
+    /// Wakes the watches that an event [concerns], before it is added.
     fn wake_for(&mut self, event: &Event) {
-        self.events_since_waking_all += 1;
         match &event.kind {
-            _ if self.events_since_waking_all >= WAKE_ALL_EVERY => self.wake_all(),
             EventKind::Resource { resource, .. } => self.sleepers.wake(resource, self.newest()),
             EventKind::Znode { .. } => {}
-            EventKind::Closed(_)
-            | EventKind::Opened { .. }
-            | EventKind::Cell(_)
-            | EventKind::PolicyChanged
-            | EventKind::RevisionRaised
-            | EventKind::AccessChanged => self.wake_all(),
+            EventKind::Cell(_) => self.wake_all(),
+            _ => self.sleepers.wake_prefixes(self.newest()),
         }
     }
 
     fn wake_all(&mut self) {
-        self.events_since_waking_all = 0;
         self.sleepers.wake_all(self.newest());
     }
 
@@ -271,8 +271,18 @@ impl Watch {
     }
 }
 
-/// A reader that sleeps through the events of znodes, and of resources outside its scope. It still returns those that it finds
-/// while it is awake.
+/// Whether a watch of this scope gets an event. A move between cells may concern any name, and the other events about no resource
+/// are for the readers of a prefix.
+fn concerns(event: &Event, scope: &ResourceScope) -> bool {
+    match &event.kind {
+        EventKind::Resource { resource, .. } => scope.contains(resource),
+        EventKind::Znode { .. } => false,
+        EventKind::Cell(_) => true,
+        _ => matches!(scope, ResourceScope::Prefix(_)),
+    }
+}
+
+/// A reader that sleeps through the events of znodes, and of resources outside its scope.
 #[derive(Debug)]
 pub struct ScopedWatch {
     events: Arc<Events>,
@@ -292,17 +302,36 @@ impl ScopedWatch {
                 let missed_nothing_until = (&mut sleep.woken).await.unwrap_or(Revision::ZERO);
                 (self.after, self.sleep) = (self.after.max(missed_nothing_until), None);
             }
-            let mut ring = self.events.ring();
-            match ring.look_after(self.after) {
-                (Err(compacted), _) => return Some(Err(compacted)),
-                (Ok(Some(event)), _) => {
-                    self.after = event.revision;
-                    return Some(Ok(event));
-                }
-                (Ok(None), RingPhase::Closed) => return None,
-                (Ok(None), RingPhase::Open) => self.sleep = Some(ring.sleepers.add(&self.scope)),
+            match self.search() {
+                ControlFlow::Break(next) => return next,
+                ControlFlow::Continue(()) => kunci_process::fair::yield_if_due().await,
             }
         }
+    }
+
+    /// Looks through some of the unread events, and falls asleep if there are none.
+    fn search(&mut self) -> ControlFlow<Option<Result<Event, Compacted>>> {
+        let mut ring = self.events.ring();
+        if self.after < ring.after {
+            return ControlFlow::Break(Some(Err(Compacted { oldest: ring.after })));
+        }
+        for event in ring.events.range(ring.place_after(self.after)..).take(SEARCHED_AT_ONCE) {
+            self.after = event.revision;
+            if concerns(event, &self.scope) {
+                return ControlFlow::Break(Some(Ok(event.clone())));
+            }
+        }
+        match ring.phase {
+            _ if self.after < ring.newest() => {}
+            RingPhase::Closed => return ControlFlow::Break(None),
+            RingPhase::Open => self.sleep = Some(ring.sleepers.add(&self.scope)),
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Changes when a client should be told the [position](Self::position), because its last one will soon be forgotten.
+    pub fn reminders(&self) -> watch::Receiver<()> {
+        self.events.reminder.subscribe()
     }
 
     /// The revision up to which it has returned all events of its scope.
@@ -367,14 +396,14 @@ mod tests {
         };
         let events = Events::new(Revision::ZERO);
         let mut watch = events.watch(None).unwrap().of_scope(ResourceScope::Prefix("a/".into()));
+        let (others, mut reminders, mut reminded) = (2 * EVENTS_MAX as u64, watch.reminders(), 0);
         let mut next = || watch.next().now_or_never().map(|next| next.unwrap().unwrap().revision.get());
-        let (others, mut returned) = (2 * EVENTS_MAX as u64, 0);
+        assert_eq!(next(), None);
         for revision in 1..=others {
-            returned += std::iter::from_fn(&mut next).count();
             events.add(&[about("ab/1", revision)], None);
+            reminded += usize::from(reminders.borrow_and_update().has_changed());
         }
-        returned += std::iter::from_fn(&mut next).count();
-        assert_eq!(returned, 2 * EVENTS_MAX / WAKE_ALL_EVERY);
+        assert_eq!(reminded, 2 * EVENTS_MAX / REMIND_EVERY);
 
         events.add(&[about("b/1", others + 1), about("a/1", others + 2)], None);
         assert_eq!([next(), next()], [Some(others + 2), None]);

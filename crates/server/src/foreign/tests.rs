@@ -103,18 +103,19 @@ impl ArcWake for CountedWakes {
 
 #[virtual_time::test]
 async fn a_watch_without_changes_reports_its_progress_before_the_node_forgets_its_revision() {
+    const PROGRESS_EVERY: u64 = 8_192;
     let node = WatchedNode::start(1).await;
     let mut quiet = node.keys.watch(one("quiet"), None).await.unwrap();
     let names: Vec<_> = (0..64).map(|number| format!("busy/{number}")).collect();
     let names: Vec<_> = names.iter().map(String::as_str).collect();
-    while node.put(&names).await <= 2 * super::watchers::PROGRESS_EVERY {}
+    while node.put(&names).await <= PROGRESS_EVERY {}
 
     let progress = tokio::select! {
         event = quiet.events.next() => panic!("{event:?}"),
         progress = tokio::time::timeout(HANG, quiet.progress.next()) => progress.unwrap().unwrap(),
     };
 
-    assert!(progress.get() >= super::watchers::PROGRESS_EVERY);
+    assert!(progress.get() >= PROGRESS_EVERY);
     let changed = node.put(&["quiet"]).await;
     assert!(progress.get() < changed && next(&mut quiet).await == changed);
     node.replica.stop().await;

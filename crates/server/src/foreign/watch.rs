@@ -3,7 +3,7 @@
 //! It misses no change, repeats none, and ends when its client loses the right to read. On a node that is behind the leader, it
 //! waits.
 
-use super::watchers::{WatchPlace, is_progress_due};
+use super::watchers::WatchPlace;
 use crate::routing::KeyRoute;
 use crate::service::{CallSource, Service};
 use futures::stream::unfold;
@@ -32,6 +32,7 @@ struct KeyWatcher {
     wanted: WantedWatch,
     service: Service,
     events: ScopedWatch,
+    reminders: watch::Receiver<()>,
     source: CallSource,
     access: watch::Receiver<AccessInForce>,
     /// Whether the client's right was checked against the rules that `access` saw last.
@@ -65,6 +66,7 @@ pub(super) fn begin(
         progress,
         access: service.access_in_force(),
         service,
+        reminders: events.reminders(),
         events,
         source,
         is_checked: false,
@@ -90,9 +92,6 @@ impl KeyWatcher {
     async fn next(&mut self) -> ProtocolResult<Option<KeyEvent>> {
         loop {
             self.check_right()?;
-            if is_progress_due(&self.service, *self.progress.borrow(), self.wanted.after) {
-                self.progress.send_replace(self.wanted.after);
-            }
             // Once the replica has stopped, no event comes any more, and the stop follows.
             let next = tokio::select! {
                 biased;
@@ -102,9 +101,12 @@ impl KeyWatcher {
                     continue;
                 }
                 Some(next) = self.events.next() => next,
+                Ok(()) = self.reminders.changed() => {
+                    self.progress.send_replace(self.events.position());
+                    continue;
+                }
             };
             let event = next.map_err(|compacted| self.service.compacted(compacted))?;
-            self.wanted.after = event.revision;
             if event.moved_shard().is_some_and(|shard| is_in_namespace(&self.wanted.keys, &shard.namespace)) {
                 self.service.check_shows_watched(&self.wanted.keys, event.revision)?;
                 // The keys have come here, or back, and another cell has some of their changes.

@@ -1,29 +1,18 @@
-//! Counts the watches of keys, and says when they report their progress.
+//! Counts the watches of keys.
 //!
 //! A watch reads the ring buffer of events itself, so it costs the same memory however slow its client is.
 
-use crate::service::Service;
 use kunci_api::wire::{Code, Problem};
 use kunci_compat::ProtocolResult;
-use kunci_core::cell::CELLS_MAX;
 use kunci_process::{MemoryBudget, MemoryUse, Reservation, SharedSlots, Slot};
-use kunci_types::{ClientAddress, Revision};
+use kunci_types::ClientAddress;
 use std::sync::Arc;
-
-/// Every watch reports its progress once in this many events: an eighth of the events that a node keeps.
-pub(super) const PROGRESS_EVERY: u64 = 8_192;
 
 /// What a watch takes, with the stream that its protocol makes of it.
 const WATCH_BYTES: usize = 4 << 10;
 
 /// Counts one watch until it is dropped.
 pub(super) type WatchPlace = (Slot, Reservation);
-
-/// Whether a multiple of [`PROGRESS_EVERY`] events has passed between two revisions. In a cell, an event takes 64 revisions.
-pub(super) fn is_progress_due(service: &Service, before: Revision, now: Revision) -> bool {
-    let has_passed = |every: u64| before.get() / every < now.get() / every;
-    has_passed(PROGRESS_EVERY) && (service.federation().is_none() || has_passed(PROGRESS_EVERY * CELLS_MAX))
-}
 
 /// The watches of one node.
 pub(super) struct KeyWatchers {

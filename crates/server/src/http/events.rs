@@ -68,7 +68,17 @@ pub(super) async fn events(
     let (watch, admitted) = body;
     let (watch, lead) =
         (watch.of_scope(ResourceScope::Prefix(prefix.as_str().into())), context.service.lead_changes());
-    let stream = EventStream { context, lead, watch, prefix, gone, admitted, last_sent: None, _place: place };
+    let stream = EventStream {
+        context,
+        lead,
+        reminders: watch.reminders(),
+        watch,
+        prefix,
+        gone,
+        admitted,
+        last_sent: None,
+        _place: place,
+    };
     let chunks = unfold(Some(stream), |stream| async {
         let (chunk, stream) = stream?.next().await?;
         Some((Ok::<_, Infallible>(Bytes::from(chunk)), stream))
@@ -117,6 +127,7 @@ struct EventStream {
     context: HandlerContext,
     lead: watch::Receiver<Lead>,
     watch: ScopedWatch,
+    reminders: watch::Receiver<()>,
     prefix: String,
     gone: PeerClosed,
     admitted: AdmittedCall,
@@ -195,6 +206,7 @@ impl EventStream {
             _ = self.lead.wait_for(|lead| *lead != Lead::Here) => StreamStep::End,
             refused = self.context.service.no_longer_admitted(&self.admitted) => StreamStep::NoLongerAdmitted(refused),
             next = self.watch.next() => next.into(),
+            Ok(()) = self.reminders.changed() => StreamStep::Alive,
             () = sleep(self.context.limits.alive_every) => StreamStep::Alive,
         }
     }

@@ -62,6 +62,10 @@ impl Sleepers {
 
     pub(super) fn wake_all(&mut self, before: Revision) {
         wake(std::mem::take(&mut self.names).into_values(), before);
+        self.wake_prefixes(before);
+    }
+
+    pub(super) fn wake_prefixes(&mut self, before: Revision) {
         wake(std::mem::take(&mut self.prefixes).into_values().flat_map(BTreeMap::into_values), before);
     }
 
