@@ -13,7 +13,8 @@ from servers import HANG_SECONDS, HOST
 
 # The policy gives one address only half of each limit, so the connections come from many addresses of the loopback network.
 SOURCES = itertools.cycle(f"127.0.1.{number}" for number in range(1, 65))
-REFUSAL = re.compile(rb"over_limit|overloaded|client_bytes_max|_connections_max|are taken|Max\b")
+# The last alternative is a response of ZooKeeper with the error OperationTimeout.
+REFUSAL = re.compile(rb"over_limit|overloaded|client_bytes_max|_connections_max|are taken|Max\b|\x00{3}\x10.{12}\xff{3}\xf9", re.DOTALL)
 HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
 HTTP2_WINDOW_UPDATE = bytes([0, 0, 4, 8, 0, 0, 0, 0, 0])
 HTTP2_FRAME_BYTES = 16384
