@@ -66,7 +66,10 @@ pub(crate) async fn run(args: &TransferLeaseArgs, output: &Output) -> Result<Exi
     let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
     let grant =
         explain_delay(&calls, retry_timeout, output, calls.transfer_to(resource, lease_id, next)).await?;
-    let title = format!("{} is transferred to {}", args.resource, quoted(&args.to));
+    let title = match &grant.resources[..] {
+        members @ [_, _, ..] => format!("{} are transferred to {}", members.join(", "), quoted(&args.to)),
+        _ => format!("{} is transferred to {}", args.resource, quoted(&args.to)),
+    };
     // Unlike `acquire`, this keeps a lease whose id couldn't be printed: a release would give the lock to a waiter, which a
     // transfer is meant to prevent.
     output.needing_reader().answer(&grant, |grant| grant_card(&title, grant)).map_err(|unwritten| {

@@ -100,8 +100,8 @@ impl LeaseArgs {
 /// The lock that `acquire` and `exec` ask for.
 #[derive(Debug, Args)]
 pub(crate) struct LockArgs {
-    /// The resource to lock, such as orders/42. You can name up to 16 resources, in any order. Several resources are
-    /// locked exclusively and all at once, with one lease and one token.
+    /// The resource to lock, such as orders/42. Several resources are locked exclusively, with one lease and one token: all
+    /// of up to 16 at once, or with --any some of them.
     #[arg(required = true, value_name = "RESOURCE", value_parser = NonEmptyStringValueParser::new())]
     resources: Vec<String>,
     /// Take any COUNT of up to 256 resources, which are a pool. `exec` names those that it has got in KUNCI_HELD.
@@ -147,6 +147,9 @@ impl LockArgs {
             InvalidLockSet::Any { any, count } => Failure::usage(format!(
                 "--any is {any}, expected 1 to {count}, the number of resources that you named"
             )),
+            InvalidLockSet::Count { .. } => {
+                Failure::usage(format!("{invalid}; --any takes some or all of up to {}", LockSet::POOL_MAX))
+            }
             invalid => Failure::usage(invalid.to_string()),
         })
     }

@@ -135,6 +135,10 @@ fn not_acquired(failure: &Failure) -> Exit {
             ) => Exit::Busy,
             _ => Exit::NotAllowed,
         },
+        // A waiter that has lost its right may still have a place in the queue, but no retry will help it.
+        Exit::Unknown if matches!(failure.code, Some(Code::Forbidden | Code::Unauthenticated)) => {
+            Exit::NotAllowed
+        }
         Exit::Unknown => Exit::Unavailable,
         other => other,
     }
@@ -159,6 +163,10 @@ mod tests {
         }
         assert_eq!(not_acquired(&refused(Code::OtherMode)), Exit::NotAllowed);
         assert_eq!(not_acquired(&refused(Code::OverLimit)), Exit::NotAllowed);
+        assert_eq!(
+            not_acquired(&Failure { exit: Exit::Unknown, ..refused(Code::Forbidden) }),
+            Exit::NotAllowed
+        );
         assert_eq!(not_acquired(&Failure::new(Exit::Unknown, "?")), Exit::Unavailable);
         assert_eq!(not_acquired(&Failure::new(Exit::Unavailable, "?")), Exit::Unavailable);
         assert_eq!(not_acquired(&Failure::usage("?")), Exit::Usage);

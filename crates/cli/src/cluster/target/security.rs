@@ -114,7 +114,7 @@ impl SecurityArgs {
 
     /// The file with the access token, as the variable that names it.
     pub(crate) fn token_variable(&self) -> Option<(&'static str, String)> {
-        Some((TOKEN_FILE, self.token_file()?.to_str()?.to_owned()))
+        Some((TOKEN_FILE, from_anywhere(self.token_file()?)?))
     }
 
     /// The flags that name the same files.
@@ -127,6 +127,11 @@ impl SecurityArgs {
     /// The variables by which another `kunci` finds the same certificates.
     pub(crate) fn variables(&self) -> impl Iterator<Item = (&'static str, String)> {
         let files = VARIABLES.into_iter().zip([&self.ca, &self.cert, &self.key]);
-        files.filter_map(|(name, file)| Some((name, file.as_ref()?.to_str()?.to_owned())))
+        files.filter_map(|(name, file)| Some((name, from_anywhere(file.as_ref()?)?)))
     }
+}
+
+/// The path of a file for a command that may change its directory.
+fn from_anywhere(file: &Path) -> Option<String> {
+    std::path::absolute(file).ok()?.into_os_string().into_string().ok()
 }
