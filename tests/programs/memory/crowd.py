@@ -29,6 +29,8 @@ class Peer:
         # A small buffer leaves unread replies at the node, and a reset leaves no port in TIME_WAIT.
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        # The first request after a TLS handshake would otherwise wait 40 ms for an acknowledgement.
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket.settimeout(HANG_SECONDS)
         self.socket.bind((next(SOURCES), 0))
         try:
