@@ -8,7 +8,7 @@ mod sleepers;
 use kunci_core::event::{Event, EventKind};
 use kunci_core::view::ClosureView;
 use kunci_types::{ResourceName, ResourceScope, Revision, WallTime};
-use sleepers::{Sleep, Sleepers};
+use sleepers::{Sleeper, Sleepers};
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -288,7 +288,7 @@ pub struct ScopedWatch {
     events: Arc<Events>,
     after: Revision,
     scope: ResourceScope,
-    sleep: Option<Sleep>,
+    sleep: Option<Sleeper>,
 }
 
 impl ScopedWatch {

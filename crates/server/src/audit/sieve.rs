@@ -48,10 +48,11 @@ impl LineSieve {
             return Ok(0);
         }
         let block = from.fill_buf()?;
-        let before = |block, end: Option<usize>| <[u8]>::get(block, ..end.unwrap_or(0)).unwrap_or_default();
-        let lines = before(block, memrchr(b'\n', block));
-        let unsought =
-            self.0.iter().fold(lines, |lines, text| before(lines, text.find(lines).or(Some(lines.len()))));
+        let lines = block.split_at(memrchr(b'\n', block).unwrap_or(0)).0;
+        let unsought = self
+            .0
+            .iter()
+            .fold(lines, |lines, text| text.find(lines).map_or(lines, |at| lines.split_at(at).0));
         let skipped = memrchr(b'\n', unsought).map_or(0, |end| end + 1);
         from.consume(skipped);
         Ok(skipped as u64)

@@ -19,13 +19,13 @@ pub(super) struct Sleepers {
 
 /// One watch's entry in [`Sleepers`].
 #[derive(Debug)]
-pub(super) struct Sleep {
+pub(super) struct Sleeper {
     number: u64,
     pub(super) woken: oneshot::Receiver<Revision>,
 }
 
 impl Sleepers {
-    pub(super) fn add(&mut self, scope: &ResourceScope) -> Sleep {
+    pub(super) fn add(&mut self, scope: &ResourceScope) -> Sleeper {
         let wakers = match scope {
             ResourceScope::Resource(name) => self.names.entry(name.clone()).or_default(),
             ResourceScope::Prefix(prefix) => {
@@ -35,10 +35,10 @@ impl Sleepers {
         let (number, (wake, woken)) = (self.next_number, oneshot::channel());
         self.next_number += 1;
         wakers.insert(number, wake);
-        Sleep { number, woken }
+        Sleeper { number, woken }
     }
 
-    pub(super) fn remove(&mut self, scope: &ResourceScope, sleep: &Sleep) {
+    pub(super) fn remove(&mut self, scope: &ResourceScope, sleep: &Sleeper) {
         match scope {
             ResourceScope::Resource(name) => remove(&mut self.names, name, sleep),
             ResourceScope::Prefix(prefix) => {
@@ -75,7 +75,7 @@ impl Sleepers {
     }
 }
 
-fn remove<K: Ord>(scopes: &mut BTreeMap<K, Wakers>, scope: &K, sleep: &Sleep) {
+fn remove<K: Ord>(scopes: &mut BTreeMap<K, Wakers>, scope: &K, sleep: &Sleeper) {
     if scopes.get_mut(scope).is_some_and(|wakers| wakers.remove(&sleep.number).is_some() && wakers.is_empty())
     {
         scopes.remove(scope);
