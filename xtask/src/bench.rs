@@ -3,10 +3,28 @@
 mod growth;
 
 use crate::repo::Repo;
-use crate::{dist, programs, run};
+use crate::{dist, foreign, programs, run};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+/// The commit of release 0.4.0, with which two rows of the wide benchmark compare.
+const RELEASED: &str = "40f60409a722636bdc9b540812f82c8d0dc72785";
+/// Where `cargo install` puts the program below its root.
+const INSTALLED: &str = "bin/kunci";
+
+const WIDE_PROGRAMS: [&str; 10] = [
+    "/usr/lib/*/ensurepip",
+    "/usr/share/zookeeper/bin/zkCli.sh",
+    "etcd",
+    "etcdctl",
+    "javac",
+    "mvn",
+    "node",
+    "npm",
+    "redis-server",
+    "setpriv",
+];
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Benchmark {
@@ -19,6 +37,15 @@ pub(crate) enum Benchmark {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Time each feature through each interface beside a comparison, and print the ratios, worst first.
+    ///
+    /// It takes up to 20 minutes after the builds. Let nothing else run. `--help` lists its options.
+    #[command(disable_help_flag = true)]
+    Wide {
+        /// Arguments for the benchmark, such as `--only Python --seconds 2`.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Compare the cost of each command on tables of 1,000 and 1,000,000 resources, and fail if it more than doubles.
     ///
     /// Instructions are counted under valgrind, so a busy machine changes nothing.
@@ -28,6 +55,7 @@ pub(crate) enum Benchmark {
 pub(crate) fn run(repo: &Repo, benchmark: &Benchmark) -> anyhow::Result<()> {
     match benchmark {
         Benchmark::Peers { arguments } => peers(repo, arguments),
+        Benchmark::Wide { arguments } => wide(repo, arguments),
         Benchmark::Growth => growth::run(repo),
     }
 }
@@ -56,13 +84,50 @@ fn peers(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     run::shown(command)
 }
 
+/// Runs the wide benchmark with `arguments`. Unless they name a `kunci`, it gets source installs of the checkout and of
+/// release 0.4.0.
+fn wide(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
+    let has = |option: &str| arguments.iter().any(|argument| argument.split('=').next() == Some(option));
+    let mut command = foreign::python(repo, "bench/wide/main.py");
+    command.args(arguments);
+    programs::require_python()?;
+    if ["--help", "-h", "--list"].into_iter().any(has) {
+        return run::shown(command);
+    }
+
+    programs::provide_all(&WIDE_PROGRAMS)?;
+    if !has("--kunci") {
+        command.arg("--kunci").arg(source_install(repo)?);
+        if !has("--released") {
+            command.arg("--released").arg(released_install(repo)?);
+        }
+    }
+    run::shown(command)
+}
+
 /// Installs `kunci` below `target` with the README's command, and returns its path.
 fn source_install(repo: &Repo) -> anyhow::Result<PathBuf> {
-    let root = repo.target().join("source-install");
-    let mut command = run::cargo_command(repo);
-    command.args(["install", "--locked", "--path", "crates/cli", "--root"]).arg(&root);
-    run::shown(command)?;
-    Ok(root.join("bin/kunci"))
+    install(run::cargo_command(repo), &repo.target().join("source-install"))
+}
+
+/// Installs the release that the aims refer to in the same way, once. The upgrade tests' build of it isn't optimised.
+fn released_install(repo: &Repo) -> anyhow::Result<PathBuf> {
+    let root = repo.target().join("released-install").join(RELEASED);
+    if root.join(INSTALLED).is_file() {
+        return Ok(root.join(INSTALLED));
+    }
+    let sources = root.join("sources");
+    run::check_out(repo, RELEASED, &sources)?;
+    let mut cargo = Command::new("cargo");
+    // In a shared directory, Cargo would take the crates of one tree for those of the other.
+    cargo.current_dir(&sources).env("CARGO_TARGET_DIR", sources.join("target"));
+    install(cargo, &root)
+}
+
+fn install(mut cargo: Command, root: &Path) -> anyhow::Result<PathBuf> {
+    cargo.args(["install", "--locked", "--path", "crates/cli", "--root"]).arg(root);
+    run::shown(cargo)?;
+    Ok(root.join(INSTALLED))
 }
 
 /// The argument that gives the benchmark a `kunci` under a name.

@@ -21,9 +21,9 @@ def mypy(room: Room) -> None:
     """Checks the suites whose libraries have types."""
     fairness = FOREIGN.parent / "fairness"
     argv = [str(room.venv(fairness / "requirements-mypy.txt")), "-m", "mypy", "--config-file"]
-    benchmarks = ("jobs.py", "tls.py", "cells/measure.py", "libraries/hot.py", "libraries/sessions.py", "libraries/systems.py", "zookeeper")
     tests = (fairness, HERE, BED, FOREIGN.parent / "openapi/with_node.py")
-    room.call([*argv, str(fairness / "mypy.ini"), *map(str, tests), *(f"{ROOT}/bench/{name}" for name in benchmarks)])
+    room.call([*argv, str(fairness / "mypy.ini"), *map(str, tests)])
+    room.call([*argv, str(fairness / "mypy.ini"), *map(str, (ROOT / "bench/wide").glob("*.py"))])
     room.call([*argv, str(fairness / "mypy.ini"), str(FOREIGN.parent / "memory")])
     clients = ["--python-executable", str(room.venv(FOREIGN / "requirements/cutover.txt"))]
     for suite in ("cutover", "cells", "proxy", "silent", "../../root/faults/long_run/protocols", "../../../packaging/pgo"):

@@ -1,9 +1,9 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The libraries that Driver.java measures. Maven only fetches them; run.sh adds kunci's jars and compiles. -->
+<!-- The libraries that Driver.java measures. Maven only fetches them; ../drivers.py compiles the driver with kunci's sources. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>kunci</groupId>
-  <artifactId>kunci-bench-libraries</artifactId>
+  <artifactId>kunci-bench-wide</artifactId>
   <version>0</version>
   <packaging>pom</packaging>
 
@@ -17,16 +17,6 @@
       <groupId>org.apache.curator</groupId>
       <artifactId>curator-recipes</artifactId>
       <version>5.9.0</version>
-    </dependency>
-    <dependency>
-      <groupId>net.javacrumbs.shedlock</groupId>
-      <artifactId>shedlock-provider-redis-spring</artifactId>
-      <version>6.9.2</version>
-    </dependency>
-    <dependency>
-      <groupId>io.lettuce</groupId>
-      <artifactId>lettuce-core</artifactId>
-      <version>6.7.1.RELEASE</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
