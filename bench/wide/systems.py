@@ -2,6 +2,7 @@
 
 import os
 import select
+import socket
 import subprocess
 import time
 from contextlib import ExitStack
@@ -11,7 +12,7 @@ from tempfile import TemporaryDirectory
 
 from cluster import Cluster, Node, kunci
 from drivers import ROOT, command_of
-from servers import BENCHMARK, ENDS_WITH_US, HANG_SECONDS, Ensemble, Etcd, Failed, Redis, Server, ZooKeeper, environment, until
+from servers import BENCHMARK, ENDS_WITH_US, HANG_SECONDS, HOST, Ensemble, Etcd, Failed, Redis, Server, ZooKeeper, environment, until
 
 ALL_PROTOCOLS = "--protocols=http,native,redis,etcd,zookeeper"
 # How many locks the reads find under `listed/`, and how many keys under `keys/`. go/crowd.go has the same number.
@@ -100,16 +101,24 @@ class Running(ExitStack):
             cluster = Cluster(directory, *system.options, profile=BENCHMARK, size=system.size)
             if system.is_secured:
                 cluster.secure(directory)
+                self.certify(system.size)
             return cluster
         nodes = [system.kind(directory, *system.options, profile=BENCHMARK) for _ in range(system.size)]
         if system.is_secured:
             kunci("cert", "ca", "--dir", directory)
-            kunci("cert", "node", 1, "--host", nodes[0].target.host, "--dir", directory)
+            self.certify(1)
             for node in nodes:
                 # The test bed goes on using etcd's plain address.
                 node.options += [f"--listen-client-urls=http://{node.address},https://{self.address_of(node)}"]
                 node.options += [f"--cert-file={directory}/node-1.pem", f"--key-file={directory}/node-1.key"]
         return Ensemble(nodes)
+
+    def certify(self, count: int) -> None:
+        """Gives the nodes certificates that also have the name of their address, which ZooKeeper's client checks."""
+        for number in range(1, count + 1):
+            for ending in ("pem", "key"):
+                (self.directory / f"node-{number}.{ending}").unlink(missing_ok=True)
+            kunci("cert", "node", number, "--host", HOST, "--host", socket.getnameinfo((HOST, 0), 0)[0], "--dir", self.directory)
 
     def gather(self, what: str, count: int) -> None:
         # A driver of its own keeps the crowd's memory away from the one that is measured.

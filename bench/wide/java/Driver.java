@@ -9,6 +9,7 @@ import java.util.Scanner;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
 import kunci.client.Client;
 import kunci.client.HeldLock;
 import org.apache.curator.framework.CuratorFrameworkFactory;
@@ -119,7 +120,9 @@ public final class Driver {
     }
     var client = builder.build();
     client.start();
-    client.blockUntilConnected();
+    if (!client.blockUntilConnected((int) TTL.toSeconds(), TimeUnit.SECONDS)) {
+      throw new IllegalStateException("Curator got no connection to " + ENDPOINTS);
+    }
     return Map.of(
         "lock", name -> cycle(new InterProcessMutex(client, "/" + name)),
         "shared", name -> cycle(new InterProcessReadWriteLock(client, "/" + name).readLock()),

@@ -19,6 +19,12 @@
       <version>5.9.0</version>
     </dependency>
     <dependency>
+      <!-- ZooKeeper's client needs this for TLS, in the version of Redisson's Netty. -->
+      <groupId>io.netty</groupId>
+      <artifactId>netty-transport-classes-epoll</artifactId>
+      <version>4.2.18.Final</version>
+    </dependency>
+    <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
       <version>2.0.17</version>
@@ -38,7 +44,7 @@
         <configuration>
           <!-- ZooKeeper brings a logger that would print each request, and parts of an older Netty. -->
           <excludeGroupIds>ch.qos.logback</excludeGroupIds>
-          <excludeArtifactIds>netty-transport-classes-epoll,netty-transport-native-epoll</excludeArtifactIds>
+          <excludeArtifactIds>netty-transport-native-epoll</excludeArtifactIds>
         </configuration>
       </plugin>
     </plugins>
