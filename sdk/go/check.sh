@@ -20,7 +20,7 @@ export GODEBUG=goindex=0
 rm -rf "$out"/{docs,modules}
 mkdir -p "$out/docs"
 
-unformatted=$(gofmt -s -l . ../../bench/libraries/go/sessions.go)
+unformatted=$(gofmt -s -l . ../../bench/wide/go)
 [[ -z $unformatted ]] || { echo "run gofmt -s -w on: $unformatted" >&2; exit 1; }
 # integrations.sh vets the modules that have dependencies.
 # This also refuses API that is newer than the version in go.mod.
