@@ -51,7 +51,7 @@ class Cells:
     def __init__(self, engine: BaseEngine, settings: Settings) -> None:
         self._engine, self._settings = engine, settings
         self.routes = Routes()
-        # The cell of the endpoint that answers first.
+        # The cell of the first endpoint that is admitted.
         self.home = Cell(engine, settings, self, identity=self)
         self.home.links.add(settings.addresses)
         # What `connect` found last, for lists and watches. Any thread may read this.

@@ -20,6 +20,8 @@ from .view import ClusterView
 
 # How long TLS and the welcome may take. A server that only accepts doesn't count as one.
 _WELCOME_WITHIN = 2.5
+# How long a welcome waits for the outcomes of the other given addresses.
+_COMPARED_WITHIN = 0.5
 _LIMIT_STEPS = 10
 # A broken link is tried again this often: in the background, and when a call needs it.
 _RETRY_EVERY = 3.0
@@ -207,6 +209,7 @@ class Link:
         finally:
             self._serving = None
             self._view.links_up -= 1
+            self._view.given.broke(self.address)
             self._view.leads_no_more(self.node)
             self.node, self.term = self.address, 0
 
@@ -244,6 +247,8 @@ class Link:
         except Exception as error:
             # Whatever failed, the link has to go on: it may be the only way to renew a lock.
             connection.close(explain(error))
+            if connection.greeting is None and not connection.has_old_token():
+                self._view.given.failed(self.address)
             raise ConnectionError(explain(error)) from None
         return connection
 
@@ -269,15 +274,28 @@ class Link:
         if connection.greeting is None:
             raise ConnectionError(connection.why_closed)
         if isinstance(connection.greeting, wire.Welcome):
+            self._view.given.welcomed(self.address, connection.greeting)
+            if self._view.would_take(self.address, connection.greeting):
+                await self._compare(connection.greeting)
             is_own = self._view.admit(
                 self.address, connection.greeting, is_learned=self._is_learned
             )
             self.is_of_other_cell = not is_own
             if not is_own:
                 raise ConnectionError("it belongs to another cell")
-        elif self._is_learned or self.is_of_other_cell:
+            return
+        self._view.given.failed(self.address)
+        if self._is_learned or self.is_of_other_cell:
             # The node may be another cluster's, and would refuse requests that others accept.
             raise ConnectionError(describe(connection.greeting))
+
+    async def _compare(self, welcome: wire.Welcome) -> None:
+        """Waits for the other given addresses, and raises unless the cluster may be taken."""
+        with suppress(ConnectionError):
+            async with _within(_COMPARED_WITHIN, "no outcome at another address"):
+                await self._view.given.settled(welcome)
+        if why := self._view.given.objection(self.address, welcome):
+            raise ConnectionError(why)
 
     def _fail_queued(self, result: NoAnswer | None = None) -> None:
         while self._queue:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from .. import _wire as wire
 from .._options import Settings
 from .._own_time import own_time
+from .given import GivenAddresses
 from .link import Health, Link
 from .reactor import Reactor
 from .refusals import unreachable
@@ -27,7 +28,8 @@ class Links:
         on_new_leader: Callable[[], None],
         identity: Identity,
     ) -> None:
-        self.view = ClusterView(on_ended, self._follow_members, self._follow_term, identity)
+        given = GivenAddresses([] if isinstance(identity, str) else settings.addresses, self._wake)
+        self.view = ClusterView(on_ended, self._follow_members, self._follow_term, identity, given)
         # This is set, and replaced, when a new leader is announced and when it begins to serve.
         self.new_leader = asyncio.Event()
         self._on_new_leader = on_new_leader
@@ -138,6 +140,11 @@ class Links:
             self._links.pop(len(self._given)).close()
         self._links.append(self._start(address))
         return self._links[-1]
+
+    def _wake(self, address: str) -> None:
+        for link in self._links:
+            if link.address == address and not link.is_connected():
+                link.wake()
 
     def _all(self) -> list[Link]:
         return [*self._links, *self._learned.values()]

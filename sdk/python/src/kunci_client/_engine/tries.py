@@ -4,7 +4,7 @@ import asyncio
 import math
 from collections import deque
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Self
 
 from .. import _wire as wire
@@ -111,7 +111,7 @@ class Tries:
                     view.leads_no_more(link.node)
                 if redirects and result.fate is Fate.NOT_SENT:
                     return _no_leader(f"redirected, and {result.why}", _SUCCESSOR_AFTER)
-                return result
+                return replace(result, why=view.given.explained(result.why))
             if not isinstance(result, wire.Moved):
                 return self._judge(call, result)
             named = self._links.note_leader(link, result.leader)

@@ -6,6 +6,7 @@ from typing import Protocol, TypeAlias
 
 from .. import _wire as wire
 from .._log import warn
+from .given import GivenAddresses
 
 # After so many late answers in a row, a node no longer counts as the leader.
 _LATE_MAX = 2
@@ -34,8 +35,10 @@ class ClusterView:
         on_change: Callable[[], None],
         on_announcement: Callable[[wire.Announcement], None],
         identity: Identity,
+        given: GivenAddresses,
     ) -> None:
         self._identity = identity
+        self.given = given
         self.on_ended = on_ended
         # This is called when there is a new list of members, and when a connection has ended.
         self.on_change = on_change
@@ -60,6 +63,13 @@ class ClusterView:
         self.http_failed_at: dict[str, float] = {}
         self._late = 0
 
+    def would_take(self, address: str, welcome: wire.Welcome) -> bool:
+        """Says whether a welcome would decide which cluster the client uses."""
+        if address not in self.given or welcome.cluster in (None, self.cluster):
+            return False
+        is_other_cell = bool(welcome.federation) and welcome.federation == self.federation
+        return self.cluster is None or not (self.links_up or is_other_cell)
+
     def admit(self, address: str, welcome: wire.Welcome, *, is_learned: bool) -> bool:
         """Notes a welcome. Returns `False` for an endpoint of another cell of the federation.
 
@@ -74,7 +84,7 @@ class ClusterView:
             if self._identity.claim(address, found, welcome.federation):
                 return False
             warn("%s belongs to cluster %r, and not to %r", address, found, self.cluster)
-            if self.links_up:
+            if self.links_up or address not in self.given:
                 raise ConnectionError(f"its cluster is {found!r}, the others' {self.cluster!r}")
             self._identity.leave()
             self.leader = self.federation = self.announcement = None
