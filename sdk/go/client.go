@@ -28,11 +28,12 @@ type Client struct {
 	silenceMax time.Duration // of an HTTP response
 }
 
-// Connect returns a client as soon as one node has answered. The context bounds only this call. The
-// client reconnects by itself, until [Client.Close].
+// Connect returns a client as soon as most endpoints have answered for one cluster. With fewer, it waits up to 500 ms
+// for the others. The context bounds only this call. The client reconnects by itself, until [Client.Close].
 //
 // The error is [ErrInvalid] for a setting that can't be used, and [ErrUnreachable] when every
-// endpoint has failed. An access token that the cluster doesn't know fails each request, not Connect.
+// endpoint has failed, or the endpoints lead to unrelated clusters of which none has most of them. An
+// access token that the cluster doesn't know fails each request, not Connect.
 func Connect(ctx context.Context, config Config) (*Client, error) { return ConnectWith(ctx, config) }
 
 // ConnectWith is like [Connect], and also takes [RetryTimeout], [Sessions], [Discover] and [Observe].
@@ -69,7 +70,7 @@ func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Cli
 }
 
 // ClusterID returns the id of the cluster that was connected last. It changes when another cluster
-// answers at the same endpoints. In a federation, it is the cell that answered first.
+// answers at the same endpoints. In a federation, it is the cell that was connected first.
 func (c *Client) ClusterID() string { return c.cells.home.pool.Cluster() }
 
 // Close makes waiting calls, watches and new calls fail with [ErrClosed]. It returns when pending cancellations and releases are

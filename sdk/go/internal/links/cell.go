@@ -34,7 +34,7 @@ func (p *Pool) Rank() int {
 func (p *Pool) IsConnected() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.links, func(l *link) bool { return l.conn != nil })
+	return p.anyIsConnected()
 }
 
 // IsConnectedAt reports whether a link to the address has a connection.

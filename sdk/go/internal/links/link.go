@@ -86,6 +86,9 @@ func (l *link) open(ctx context.Context) (*conn, error) {
 		s, err = handshake(ctx, l.address, &l.pool.config)
 	}
 	if err != nil {
+		l.pool.mu.Lock()
+		defer l.pool.mu.Unlock()
+		l.pool.note(outcomeOf(l.address, nil))
 		return nil, err
 	}
 	c, err := l.adopt(s)
@@ -103,6 +106,13 @@ func (l *link) open(ctx context.Context) (*conn, error) {
 func (l *link) adopt(s *stream) (*conn, error) {
 	l.pool.mu.Lock()
 	defer l.pool.mu.Unlock()
+	latest := outcomeOf(l.address, s.welcome)
+	l.pool.note(latest)
+	if l.origin == given && l.pool.wouldTake(latest) {
+		if err := l.pool.compare(l.ctx, latest); err != nil {
+			return nil, err
+		}
+	}
 	if s.welcome != nil {
 		err := l.pool.welcomed(l.origin, s.welcome)
 		if l.ofOtherCell = err == errOtherCell; err != nil {
@@ -149,6 +159,7 @@ func (l *link) failed(err error, triedAt time.Time) {
 	l.conn, l.health, l.err, l.notBefore = nil, down, err, triedAt.Add(retryAtOnceEvery)
 	l.pool.settled.raise()
 	if l.pool.matchMembers(); broke {
+		l.pool.note(outcome{address: l.address})
 		l.pool.hurryIfAllDown()
 	}
 	if l.wasUp && l.ctx.Err() == nil && l.counts() {

@@ -55,6 +55,9 @@ type Pool struct {
 	leader     string // its address, where it is known
 	late       int    // answers of the leader that were late in a row
 
+	outcomes   outcomes
+	newOutcome chan struct{} // closed and replaced when one of them is noted
+
 	soonerUntil time.Time // see ReconnectSooner
 
 	announced wire.Announcement // the one with the largest term
@@ -63,11 +66,15 @@ type Pool struct {
 
 // NewPool returns a pool without connections. [Pool.Connect] makes them.
 func NewPool(config Config) *Pool {
+	p := &Pool{config: config, cluster: config.Cluster, settled: newSignal()}
+	p.newLeader, p.newOutcome = make(chan struct{}), make(chan struct{})
+	for _, address := range config.Addresses {
+		p.outcomes = append(p.outcomes, outcome{address: address})
+	}
 	// A second connection to a single node outlives the first.
 	if len(config.Addresses) == 1 {
-		config.Addresses = []string{config.Addresses[0], config.Addresses[0]}
+		p.config.Addresses = []string{config.Addresses[0], config.Addresses[0]}
 	}
-	p := &Pool{config: config, cluster: config.Cluster, settled: newSignal(), newLeader: make(chan struct{})}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	return p
 }
@@ -181,6 +188,10 @@ func (p *Pool) anyIsUp() bool {
 	return slices.ContainsFunc(p.links, func(l *link) bool { return l.health == up })
 }
 
+func (p *Pool) anyIsConnected() bool {
+	return slices.ContainsFunc(p.links, func(l *link) bool { return l.conn != nil })
+}
+
 func (p *Pool) prefers(a, b *link) bool {
 	if a.health != b.health {
 		return a.health < b.health
@@ -224,7 +235,7 @@ func (p *Pool) welcomed(from origin, welcome *wire.Answer) error {
 		if mayLeave && p.federation != "" && p.federation == welcome.Federation {
 			return errOtherCell
 		}
-		if !mayLeave || slices.ContainsFunc(p.links, func(l *link) bool { return l.conn != nil }) {
+		if !mayLeave || p.anyIsConnected() {
 			return fmt.Errorf("it belongs to cluster %s, the others to %s", welcome.Cluster, p.cluster)
 		}
 		p.leader, p.members, p.announced = "", nil, wire.Announcement{}
