@@ -52,10 +52,11 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Connects, and resolves once a node has answered.
+   * Connects, and resolves once most addresses have answered for one cluster. With fewer, it waits up to 500 ms for the
+   * others.
    *
    * @throws {@link KunciError} of the kind `invalid` for an option or when no thread can start, or `unreachable` when no
-   * address answers.
+   * address answers, or the addresses lead to unrelated clusters of which none has most of them.
    */
   static async connect(options: ClientOptions & Abortable = {}): Promise<Client> {
     const settings = settingsOf(options);

@@ -1,21 +1,23 @@
 // What the connections to one cluster know together: its id, and its leader.
 
 import type { Announcement, Welcome } from "../wire/answer.js";
+import type { Address } from "./endpoints.js";
+import { areRelated, GivenAddresses } from "./given.js";
 
 /** After this many late answers in a row, a node no longer counts as the leader. */
 const LATE_ANSWERS_MAX = 2;
 
 /** What a link knows about its node. */
 interface NodeView {
+  readonly address: Address;
   /** The address by which the cluster names the node. */
   readonly node: string;
   /** The last term that the node has announced on the current connection, or 0. */
   readonly term: number;
-  /** Whether the link's address is from a list of members. */
-  readonly isLearned: boolean;
 }
 
 export class ClusterView {
+  readonly given: GivenAddresses;
   readonly #connected = new Set<NodeView>();
   readonly #onOtherCluster: () => void;
   readonly #isFixed: boolean;
@@ -26,7 +28,8 @@ export class ClusterView {
   #announcement: Announcement | undefined;
 
   /** Without an `id`, the client may take a cluster for its own in place of any earlier one, and calls `onOtherCluster`. */
-  constructor(id: string | undefined, onOtherCluster: () => void) {
+  constructor(id: string | undefined, addresses: readonly Address[], onOtherCluster: () => void) {
+    this.given = new GivenAddresses(id === undefined ? addresses : []);
     this.#id = id;
     this.#isFixed = id !== undefined;
     this.#onOtherCluster = onOtherCluster;
@@ -54,12 +57,18 @@ export class ClusterView {
     return this.#leader === this.#announcement?.leader ? this.#leader : undefined;
   }
 
+  /** Returns whether a welcome would decide which cluster the client uses. */
+  wouldTake(link: NodeView, welcome: Welcome): boolean {
+    if (welcome.cluster === undefined || !this.given.has(link.address) || this.#connected.size > 0) return false;
+    return !areRelated(welcome, { cluster: this.#id, federation: this.#federation });
+  }
+
   /** Notes a welcome, or returns why its node is left out: the locks of another cluster are other locks. */
   admit(link: NodeView, { cluster, federation, leader }: Welcome): string | undefined {
     if (cluster === undefined) return "the node belongs to no cluster yet";
     if (cluster !== this.#id) {
       if (this.#isFixed) return `it belongs to cluster ${cluster}, and its cell is cluster ${this.#id}`;
-      const staysHere = this.#connected.size > 0 || link.isLearned;
+      const staysHere = this.#connected.size > 0 || !this.given.has(link.address);
       if (staysHere) return `it belongs to cluster ${cluster}, the others to ${this.#id}`;
       this.#id = cluster;
       this.#leader = this.#federation = this.#announcement = undefined;
@@ -73,6 +82,7 @@ export class ClusterView {
 
   left(link: NodeView): void {
     this.#connected.delete(link);
+    this.given.note(link.address, "unknown");
     this.leadsNoMore(link.node);
   }
 

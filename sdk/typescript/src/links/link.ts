@@ -9,7 +9,7 @@ import { BEST_EFFORT } from "../wire/refusal.js";
 import type { AccessToken } from "./access-token.js";
 import type { Call } from "./call.js";
 import type { ClusterView } from "./cluster-view.js";
-import { Connection } from "./connection.js";
+import { Connection, type ConnectionEvents } from "./connection.js";
 import { dial } from "./dial.js";
 import { type Address, parseAddress } from "./endpoints.js";
 import type { Tls } from "./tls.js";
@@ -31,6 +31,8 @@ export interface LinkContext {
   takeIfOtherCell(address: Address, welcome: Welcome): boolean;
   /** Returns whether only a call should connect to the address for now, because another cluster has taken over. */
   skipsRetry(address: Address): boolean;
+  /** Connects the given addresses whose outcome is unknown, because they may rest for longer than a welcome waits. */
+  connectUnknown(): void;
   /** A link has a new connection. */
   connected(): void;
   /** A link has come up or gone down. */
@@ -69,6 +71,12 @@ export class Link {
   #announcement: Announcement | undefined;
   /** A try to connect: first its pause and its dial, then the connection that waits for its welcome. */
   #opening: Cancellation | Connection | undefined;
+  /** Whether the node has answered the hello of that try. */
+  #isGreeted = false;
+  /** Ends the wait of that try for the other given addresses. */
+  #cancelComparison: (() => void) | undefined;
+  /** The newest list of members that has come during that wait. */
+  #earlyMembers: Parameters<ConnectionEvents["members"]> | undefined;
   #notBefore = 0;
   #retry: Timer | undefined;
   #isFlushPlanned = false;
@@ -121,6 +129,11 @@ export class Link {
     if (!this.#current && steadyNow() >= this.#notBefore) void this.#open();
   }
 
+  /** Tries to connect, after a short pause if it has just tried. */
+  connect(): void {
+    if (!this.#current) void this.#open();
+  }
+
   /** Sends a call, which is late after `withinMs`. The caller hears nothing before this has returned. */
   send(call: Call, withinMs: number): void {
     const acquires = call.mayWait ? this.#waits : this.#tries;
@@ -142,6 +155,7 @@ export class Link {
     this.why = `the client has closed its connection to ${this.address.text}`;
     this.#notBefore = Infinity;
     this.#retry?.clear();
+    this.#cancelComparison?.();
     if (this.#opening instanceof Cancellation) this.#opening.cancel(new Error(this.why));
     this.#opening = this.#broken = undefined;
     this.#dropCurrent();
@@ -187,6 +201,8 @@ export class Link {
     this.#notBefore = steadyNow() + pauseMs + RETRY_AT_ONCE_EVERY_MS;
     const dialing = new Cancellation();
     this.#opening = dialing;
+    this.#isGreeted = false;
+    this.#earlyMembers = undefined;
     let socket: Socket | undefined;
     try {
       if (pauseMs > 0) await dialing.sleep(pauseMs);
@@ -201,21 +217,41 @@ export class Link {
 
   #greet(socket: Socket): Connection {
     const connection: Connection = new Connection(socket, this.#context.accessToken, {
-      opened: (welcome) => this.#opened(connection, welcome),
+      opened: (welcome) => this.#greeted(connection, welcome),
       drained: () => this.#planFlush(),
       silent: () => void this.#open(),
       leaseEnded: (ended) => this.#context.leaseEnded(ended),
-      members: (addresses, announcement) => {
-        if (connection !== this.#current || !this.#welcome) return;
-        this.#context.members(addresses);
-        if (!announcement || !parseAddress(announcement.leader)) return;
-        this.#announcement = announcement;
-        this.#context.announced(announcement);
+      members: (...members) => {
+        if (connection === this.#current) this.#listed(...members);
+        else if (connection === this.#opening) this.#earlyMembers = members;
       },
       closed: (why) => this.#closed(connection, why),
     });
     this.#connections.add(connection);
     return connection;
+  }
+
+  #listed(addresses: readonly string[], announcement: Announcement | undefined): void {
+    if (!this.#welcome) return;
+    this.#context.members(addresses);
+    if (!announcement || !parseAddress(announcement.leader)) return;
+    this.#announcement = announcement;
+    this.#context.announced(announcement);
+  }
+
+  #greeted(connection: Connection, welcome: Welcome | undefined): void {
+    const { cluster } = this.#context;
+    this.#isGreeted = true;
+    cluster.given.note(this.address, welcome ?? "failed");
+    if (!welcome || !cluster.wouldTake(this, welcome)) {
+      this.#opened(connection, welcome);
+      return;
+    }
+    this.#context.connectUnknown();
+    this.#cancelComparison = cluster.given.compare(this.address, welcome, (objection) => {
+      if (objection) connection.close(objection);
+      else this.#opened(connection, welcome);
+    });
   }
 
   #opened(connection: Connection, welcome: Welcome | undefined): void {
@@ -238,10 +274,12 @@ export class Link {
     this.#context.connected();
     this.#planFlush();
     this.#context.changed();
+    if (this.#earlyMembers) this.#listed(...this.#earlyMembers);
   }
 
   #closed(connection: Connection, why: string): void {
     this.#connections.delete(connection);
+    if (connection === this.#opening) this.#cancelComparison?.();
     if (connection === this.#current) {
       this.#broken = this.#dropCurrent();
       this.#rest(`the connection to ${this.address.text} broke: ${why}`);
@@ -257,6 +295,7 @@ export class Link {
   }
 
   #failedToOpen(why: string): void {
+    if (!this.#isGreeted) this.#context.cluster.given.note(this.address, "failed");
     this.#opening = this.#broken = undefined;
     // The connection that was to be replaced has been heard again.
     if (this.health === "up") return;

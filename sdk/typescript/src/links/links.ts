@@ -66,7 +66,7 @@ export class Links {
     const { addresses, cluster, allowsBestEffort, discovers } = settings;
     this.clock = shared.clock;
     this.#isHome = cluster === undefined;
-    this.cluster = new ClusterView(cluster, () => {
+    this.cluster = new ClusterView(cluster, addresses, () => {
       this.#members.forget();
       shared.homeReplaced();
     });
@@ -74,6 +74,9 @@ export class Links {
       tls: shared.tls,
       accessToken: shared.accessToken,
       takeIfOtherCell: (address, welcome) => this.#isHome && shared.takeIfOtherCell(address, welcome),
+      connectUnknown: () => {
+        for (const link of this.#links) if (this.cluster.given.isUnknown(link.address)) link.connect();
+      },
       connected: shared.connected,
       skipsRetry: (address) => shared.skipsRetry(this, address),
       allowsBestEffort,

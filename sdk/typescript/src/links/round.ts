@@ -191,8 +191,10 @@ export class Round {
 
   #settle(attempt: Attempt): void {
     const hasAnswer = attempt.type === "decided" || attempt.type === "passing";
+    const { given } = this.links.cluster;
+    const explained = attempt.type === "failed" ? { ...attempt, why: given.explained(attempt.why) } : attempt;
     this.#current?.withdraw();
-    this.#resolve?.(hasAnswer ? attempt : (this.#lateDecision ?? attempt));
+    this.#resolve?.(hasAnswer ? attempt : (this.#lateDecision ?? explained));
     this.#current = this.#resolve = this.#lateDecision = undefined;
   }
 }
