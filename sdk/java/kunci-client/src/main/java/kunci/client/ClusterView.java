@@ -2,6 +2,7 @@ package kunci.client;
 
 import java.net.ProtocolException;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 
@@ -11,6 +12,8 @@ import java.util.Set;
  */
 final class ClusterView {
   private static final int LATE_ANSWERS_MAX = 2;
+
+  final GivenAddresses given;
 
   private final boolean isFixed;
   private String cluster;
@@ -24,7 +27,8 @@ final class ClusterView {
   private Answer.Announcement announcement;
 
   /** Takes the only cluster that may answer, or null for any at the given addresses. */
-  ClusterView(String cluster) {
+  ClusterView(String cluster, List<Endpoint> addresses) {
+    given = new GivenAddresses(addresses);
     this.cluster = cluster;
     isFixed = cluster != null;
   }
@@ -41,13 +45,20 @@ final class ClusterView {
         && !welcome.cluster().orElse(cluster).equals(cluster);
   }
 
+  /** Whether a welcome would decide which cluster the client uses. */
+  boolean wouldTake(Link link, Answer.Welcome welcome) {
+    return given.contains(link.endpoint)
+        && welcome.cluster().filter(found -> !found.equals(cluster)).isPresent()
+        && (cluster == null || (connected.isEmpty() && !isOtherCell(link, welcome)));
+  }
+
   private boolean mayLeadElsewhere(Link link) {
     return !isFixed && !link.isLearned && !link.isRouted;
   }
 
   /**
    * Notes a welcome. A node of another cluster than the connected ones is refused, because its
-   * locks are other locks. A learned address never leads to another cluster.
+   * locks are other locks. Only a given address leads to another cluster.
    *
    * @return whether the client has moved to another cluster
    */
@@ -58,7 +69,7 @@ final class ClusterView {
             .orElseThrow(() -> new ProtocolException("the node belongs to no cluster yet"));
     boolean isOther = cluster != null && !cluster.equals(found);
     if (isOther) {
-      if (!mayLeadElsewhere(link) || !connected.isEmpty()) {
+      if (!given.contains(link.endpoint) || !connected.isEmpty()) {
         throw new ProtocolException(
             "it belongs to cluster " + found + ", the others to " + cluster);
       }
@@ -90,6 +101,7 @@ final class ClusterView {
 
   void down(Link link) {
     if (connected.remove(link)) {
+      given.broke(link.endpoint);
       leadsNoMore(link.node());
     }
   }

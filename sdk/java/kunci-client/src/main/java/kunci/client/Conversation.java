@@ -66,7 +66,8 @@ final class Conversation implements Connection.Listener {
   private long busySince;
   private long endsAt;
 
-  Conversation(Cell cell, Link link, Connection connection, Secret shown, Answer greeting) {
+  Conversation(
+      Cell cell, Link link, Connection connection, Secret shown, Answer greeting, long greetedAt) {
     this.cell = cell;
     this.link = link;
     this.connection = connection;
@@ -76,7 +77,7 @@ final class Conversation implements Connection.Listener {
             && welcome.isBestEffort()
             && !cell.core.allowsBestEffort;
     isWelcomed = greeting instanceof Answer.Welcome;
-    answersWithin = 2 * (heardAt - connection.wroteAt());
+    answersWithin = 2 * (greetedAt - connection.wroteAt());
     watch = cell.loop.timer(this::look);
   }
 

@@ -42,10 +42,10 @@ final class Links {
 
   /** With a cluster, the addresses come later. With null, they are the client's endpoints. */
   Links(Cell cell, Core.Settings settings, String cluster) {
-    view = new ClusterView(cluster);
     this.cell = cell;
     discovers = settings.discovers();
     List<Endpoint> endpoints = cluster == null ? settings.endpoints() : List.of();
+    view = new ClusterView(cluster, endpoints);
     // A second connection to a single server survives the end of the first.
     given = endpoints.size() == 1 ? Collections.nCopies(2, endpoints.get(0)) : endpoints;
   }
@@ -186,6 +186,13 @@ final class Links {
     if (!isAnyUp()) {
       links.stream().filter(link -> link.isLearned).forEach(Link::hurry);
     }
+  }
+
+  /** Connects the unknown given addresses, which may rest for longer than a welcome waits. */
+  void connectUnknown() {
+    links.stream()
+        .filter(link -> !link.isConnected() && view.given.isUnknown(link.endpoint))
+        .forEach(Link::connect);
   }
 
   /** A try of a waiter has failed, and the next leader may be behind any broken connection. */

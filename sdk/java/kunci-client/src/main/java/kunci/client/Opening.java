@@ -5,6 +5,7 @@ import java.net.InetSocketAddress;
 import java.net.ProtocolException;
 import java.nio.channels.SocketChannel;
 import java.util.List;
+import java.util.Optional;
 import javax.net.ssl.SSLEngine;
 
 /**
@@ -25,7 +26,9 @@ final class Opening implements Connection.Listener {
 
   private final Cell cell;
   private final Link link;
+  private final GivenAddresses given;
   private final Loop.Timer limit;
+  private final Loop.Timer comparison;
   private String missing;
   private Dial dial;
   private Connection connection;
@@ -33,13 +36,23 @@ final class Opening implements Connection.Listener {
   private boolean isReadingToken;
   private boolean isOver;
 
+  /** Null until it has come. It may then have to wait for the other given addresses. */
+  private Answer.Welcome welcome;
+
+  private long welcomedAt;
+
+  /** The newest list of members that has come during that wait, or null. */
+  private AnswerLine earlyMembers;
+
   /** What takes blocking calls to find. The engine is null without TLS. */
   private record Prepared(List<InetSocketAddress> addresses, SSLEngine engine) {}
 
   Opening(Cell cell, Link link) {
     this.cell = cell;
     this.link = link;
+    given = cell.links.view.given;
     limit = cell.loop.timer(() -> broke(missing));
+    comparison = cell.loop.timer(this::waited);
   }
 
   void begin() {
@@ -56,6 +69,7 @@ final class Opening implements Connection.Listener {
   void cancel() {
     isOver = true;
     limit.cancel();
+    given.endWait(comparison);
     if (dial != null) {
       dial.cancel();
     }
@@ -66,14 +80,10 @@ final class Opening implements Connection.Listener {
 
   @Override
   public void received(AnswerLine line) throws ProtocolException {
-    if (line.answer() instanceof Answer.Welcome welcome) {
-      if (welcome.version() < Request.Hello.VERSION) {
-        throw new ProtocolException(
-            "the node speaks version %s of the protocol: expected %s; upgrade the node"
-                .formatted(welcome.version(), Request.Hello.VERSION));
-      }
-      cell.links.welcomed(link, welcome);
-      handOver(welcome);
+    if (welcome != null) {
+      receivedEarly(line);
+    } else if (line.answer() instanceof Answer.Welcome first) {
+      welcomed(first);
     } else if (line.answer().isUnauthenticated() && !isReadingToken) {
       isReadingToken = true;
       Secret refused = shown;
@@ -98,6 +108,9 @@ final class Opening implements Connection.Listener {
   public void broke(String why) {
     if (!isOver) {
       cancel();
+      if (welcome == null) {
+        given.failed(link.endpoint);
+      }
       link.notOpened(why);
     }
   }
@@ -135,9 +148,62 @@ final class Opening implements Connection.Listener {
     connection.flush();
   }
 
+  private void welcomed(Answer.Welcome first) throws ProtocolException {
+    if (first.version() < Request.Hello.VERSION) {
+      throw new ProtocolException(
+          "the node speaks version %s of the protocol: expected %s; upgrade the node"
+              .formatted(first.version(), Request.Hello.VERSION));
+    }
+    welcome = first;
+    welcomedAt = Loop.now();
+    limit.cancel();
+    given.welcomed(link.endpoint, welcome);
+    if (!cell.links.view.wouldTake(link, welcome)) {
+      admit();
+    } else if (given.areSettled(welcome)) {
+      compare();
+    } else {
+      given.await(welcome, comparison);
+      cell.links.connectUnknown();
+    }
+  }
+
+  private void receivedEarly(AnswerLine line) throws ProtocolException {
+    if (line.answer() instanceof Answer.Members) {
+      earlyMembers = line;
+    } else if (line.answer() instanceof Answer.Refused refused) {
+      throw new ProtocolException(refused.words());
+    }
+  }
+
+  private void waited() {
+    given.endWait(comparison);
+    try {
+      compare();
+    } catch (ProtocolException e) {
+      broke(Errors.words(e));
+    }
+  }
+
+  private void compare() throws ProtocolException {
+    Optional<String> objection = given.objection(link.endpoint, welcome);
+    if (objection.isPresent()) {
+      throw new ProtocolException(objection.get());
+    }
+    admit();
+  }
+
+  private void admit() throws ProtocolException {
+    cell.links.welcomed(link, welcome);
+    Conversation conversation = handOver(welcome, welcomedAt);
+    if (earlyMembers != null) {
+      conversation.received(earlyMembers);
+    }
+  }
+
   private void tokenRead(boolean isReplaced, Answer refusal) {
     isReadingToken = false;
-    if (isOver) {
+    if (isOver || welcome != null) {
       return;
     }
     if (isReplaced && connection.hasRoom()) {
@@ -146,16 +212,18 @@ final class Opening implements Connection.Listener {
       broke("it refused the hello, so its cluster is unknown");
     } else {
       // The node refuses each request of a client that it doesn't know, and so tells callers why.
-      handOver(refusal);
+      given.failed(link.endpoint);
+      handOver(refusal, Loop.now());
     }
   }
 
-  private void handOver(Answer greeting) {
+  private Conversation handOver(Answer greeting, long greetedAt) {
     isOver = true;
     limit.cancel();
-    Conversation conversation = new Conversation(cell, link, connection, shown, greeting);
+    var conversation = new Conversation(cell, link, connection, shown, greeting, greetedAt);
     connection.listen(conversation);
     link.opened(conversation);
+    return conversation;
   }
 
   private void expect(String otherwise, long within) {

@@ -240,7 +240,8 @@ final class Round {
       if (!link.isLearned && !link.isOfOtherCell) {
         lastFailure = why;
       }
-      return new Outcome.Failed(certainty, lastFailure == null ? why : lastFailure);
+      String shown = lastFailure == null ? why : lastFailure;
+      return new Outcome.Failed(certainty, cell.links.view.given.explained(shown));
     }
 
     private void redirected(String address) {
