@@ -89,7 +89,7 @@ class Holding(Load):
 
     def warm_up(self, system: Running, at: str) -> None:
         system.driver(self.language, at).ask(f"hold {self.work} {self.count}")
-        time.sleep(HELD_TTL_SECONDS / 3)
+        time.sleep(1)
 
     def run(self, system: Running, at: str, seconds: float) -> Done:
         pid, leases = system.driver(self.language, at).process.pid, system.metric("kunci_leases")

@@ -113,7 +113,7 @@ def parse() -> tuple[argparse.Namespace, list[Row]]:
     add("--released", type=Path, metavar="PROGRAM", help="a source install of release 0.4.0; xtask makes one unless --kunci is given")
     add("--only", action="append", metavar="TEXT", help="only the rows with this text, in upper or lower case; may be repeated")
     add("--without", action="append", default=[], metavar="TEXT", help="no rows with this text; may be repeated")
-    add("--seconds", type=float, default=0.5, help="the length of a round (%(default)s)")
+    add("--seconds", type=float, default=0.4, help="the length of a round (%(default)s)")
     add("--rounds", type=int, default=3, help="the rounds of each side of a row (%(default)s)")
     add("--list", action="store_true", help="print the rows, and measure nothing")
     add("--write", action="store_true", help="write the table into docs/performance.md, if no row fails")
