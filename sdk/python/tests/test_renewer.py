@@ -65,6 +65,17 @@ def test_the_renewer_follows_the_play(name: str) -> None:
         play.do(step)
 
 
+def test_leases_that_come_and_go_leave_nothing_beside_one_that_stays() -> None:
+    renewer, timing = Renewer(), timing_of(30_000 * MS)
+    renewer.keep(0, timing, Term(0, timing.ttl), 0)
+    for key in range(1, 10_000):
+        renewer.keep(key, timing, Term(key, timing.ttl), 0)
+        renewer.forget(key)
+    assert len(renewer._renewals) + len(renewer._turns) < 1_000
+    assert renewer.due(timing.renew_every).renew == [0]
+    assert renewer.wake_at() == timing.doubt_after
+
+
 class Play:
     def __init__(self) -> None:
         self.renewer = Renewer()

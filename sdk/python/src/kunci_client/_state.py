@@ -1,7 +1,7 @@
 """The states of a lock, and the reasons for a loss."""
 
+from dataclasses import dataclass
 from enum import StrEnum
-from typing import NamedTuple
 
 
 class State(StrEnum):
@@ -61,8 +61,9 @@ EXPLANATIONS = {
 }
 
 
-class Facts(NamedTuple):
-    """What the state of a lease is computed from. It is immutable, so any thread may read it."""
+@dataclass(slots=True)
+class Facts:
+    """What the state of a lease is computed from. Nothing changes it, so any thread may read it."""
 
     deadline: int
     # When the lease becomes uncertain by time alone; `None` while it is final.
@@ -72,6 +73,11 @@ class Facts(NamedTuple):
     loss: Loss | None = None
     # The deadline is a hold limit that a renewal may still raise.
     is_at_limit: bool = False
+
+    def lost(self, loss: Loss) -> "Facts":
+        return Facts(
+            self.deadline, self.doubt_at, self.is_final, self.is_failing, loss, self.is_at_limit
+        )
 
     def loss_at(self, now: int) -> Loss | None:
         if self.loss is None and now >= self.deadline:

@@ -29,7 +29,8 @@ class Timing(NamedTuple):
     def deadline(self, sent_at: int, remaining: int) -> int:
         """Returns until when no other client can get the resource, exclusive."""
         # No lease has more time than its TTL, so a larger number is wrong.
-        return sent_at + max(0, min(remaining, self.ttl) - self.margin)
+        certain = (remaining if remaining < self.ttl else self.ttl) - self.margin
+        return sent_at + certain if certain > 0 else sent_at
 
 
 @lru_cache(maxsize=64)

@@ -33,12 +33,14 @@ _NUMBER = re.compile(r"0|[1-9][0-9]{0,19}")
 _LEASE_ID = re.compile(r"[A-Za-z0-9_-]{22}")
 _SESSION_ID = re.compile(r"[0-9a-f]{1,16}")
 _SLOT_RANGE = re.compile(r"([0-9]{1,4})(?:-([0-9]{1,4}))?")
-# The first grant of an exclusive lock, or a release, with a key that needs no decoding.
-_USUAL = re.compile(
-    r"(?:A A ([^\x00-\x20\x7f%=#,]+) token=([1-9][0-9]{0,18}) lease=([A-Za-z0-9_-]{22})"
-    r" ttl_ms=([1-9][0-9]{0,18}) req=[^ ]+|R R ([^\x00-\x20\x7f%=#,]+))"
-    r" at=[0-9.]+ #([1-9][0-9]{0,18})"
+# A renewal, the first grant of an exclusive lock and a release, with a key that needs no decoding.
+_KEY, _POSITIVE = r"([^\x00-\x20\x7f%=#,]{1,256})", r"([1-9][0-9]{0,18})"
+_USUAL_RENEWAL = re.compile(rf"N N {_KEY} ttl_ms={_POSITIVE} at=[0-9.]+ #{_POSITIVE}")
+_USUAL_GRANT = re.compile(
+    rf"A A {_KEY} token={_POSITIVE} lease=({_LEASE_ID.pattern}) ttl_ms={_POSITIVE} req=[^ ]+"
+    rf" at=[0-9.]+ #{_POSITIVE}"
 )
+_USUAL_RELEASE = re.compile(rf"R R {_KEY} at=[0-9.]+ #{_POSITIVE}")
 
 
 @dataclass(slots=True)
@@ -366,13 +368,17 @@ def parse(line: bytes) -> Answer | None:
     if len(line) > ANSWER_BYTES_MAX:
         raise BadAnswer("the end of the line")
     text = _utf8("the text", line)
-    # Nearly all lines have this form, and one match is faster than a look at each field.
-    if usual := _USUAL.fullmatch(text):
-        granted, token, lease_id, ttl_ms, released, number = usual.groups()
-        if released:
-            return Answer(int(number), released, Released(is_repeated=False))
-        grant = Granted(int(token), lease_id, int(ttl_ms), is_repeated=False, epoch=int(token))
-        return Answer(int(number), granted, grant)
+    # Nearly all lines have one of these forms, and a match is faster than a look at each field.
+    if usual := _USUAL_RENEWAL.fullmatch(text):
+        key, ttl_ms, number = usual.groups()
+        return Answer(int(number), key, Renewed(int(ttl_ms), False, 0))
+    if usual := _USUAL_GRANT.fullmatch(text):
+        key, token, lease_id, ttl_ms, number = usual.groups()
+        return Answer(
+            int(number), key, Granted(int(token), lease_id, int(ttl_ms), False, int(token))
+        )
+    if usual := _USUAL_RELEASE.fullmatch(text):
+        return Answer(int(usual[2]), usual[1], Released(False))
     result, *words = text.split(" ")
     if result not in _RESULTS:
         if len(result) == 1 and "A" <= result <= "Z":

@@ -40,6 +40,8 @@ class Call:
     # The time before the request was sent, on the clock of leases.
     sent_at: int
     listener: Callable[["Call", wire.Outcome | NoAnswer], None]
+    # A listener that many calls share tells them apart by this.
+    key: int = 0
 
     def tell(self, result: wire.Outcome | NoAnswer) -> None:
         self.listener(self, result)

@@ -162,14 +162,14 @@ class Connection(asyncio.BufferedProtocol):
 
     def _receive(self, answer: wire.Answer) -> None:
         outcome = answer.outcome
-        is_stranger = isinstance(outcome, wire.Refusal) and outcome.code == "unauthenticated"
-        if isinstance(outcome, wire.Refusal) and is_stranger:
+        if isinstance(outcome, wire.Refusal) and outcome.code == "unauthenticated":
             has_none = self._shown is None
             outcome.detail = outcome.detail + self._token.advice() if has_none else _TOKEN_REFUSED
-        if is_stranger and self._token.has_replaced(self._shown):
-            # Nothing was applied, and a new connection shows the newer token.
-            self.close("its access token was replaced")
-        elif self.greeting is None:
+            if self._token.has_replaced(self._shown):
+                # Nothing was applied, and a new connection shows the newer token.
+                self.close("its access token was replaced")
+                return
+        if self.greeting is None:
             self._greet(outcome)
         elif answer.tag is None:
             if isinstance(outcome, wire.Ended):
@@ -182,10 +182,10 @@ class Connection(asyncio.BufferedProtocol):
                 # A refusal without a tag is about the whole connection.
                 self.close(describe(outcome))
         elif call := self._unanswered.get(answer.tag):
-            if answer.resource not in (call.request.resource, None):
+            if answer.resource != call.request.resource and answer.resource is not None:
                 raise wire.BadAnswer("the key")
             del self._unanswered[answer.tag]
-            call.tell(outcome)
+            call.listener(call, outcome)
 
     def _greet(self, outcome: wire.Outcome) -> None:
         match outcome:

@@ -89,5 +89,4 @@ def _stop_keeping(lease: Lease) -> None:
     lease.end()
     if lease.session:
         lease.session.unreleased.discard(lease.key)
-    # The cancelled renewals withdraw their calls before a task that starts later begins.
     lease.keeper.forget(lease)

@@ -11,8 +11,8 @@ deadline. Such a session is kept if it has only waiters. With a lost lock it mus
 import asyncio
 import itertools
 import random
-from collections import OrderedDict, deque
-from collections.abc import Callable
+from collections import OrderedDict, defaultdict, deque
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 
 from .. import _wire as wire
@@ -25,7 +25,9 @@ from .._reserve import spend_reserve
 from .._state import EXPLANATIONS, OWN_LOSSES, Facts, Loss
 from .._timing import Timing
 from .base import BaseEngine
+from .call import Call
 from .connection import LATE_ANSWER_WITHIN
+from .first_tries import FirstTries
 from .give_up import expire_in_session
 from .lease import End, Lease
 from .links import Links
@@ -54,7 +56,9 @@ class Keeper:
         self._keys = itertools.count()
         # The leases by their own tokens. Acquires with the same request id share a grant.
         self._by_grant: dict[int, list[Lease]] = {}
-        self._renewals: dict[int, set[asyncio.Task[None]]] = {}
+        self._first_tries = FirstTries(self.links, self._tick_or_fail, self._go_on)
+        # The renewals whose first try hasn't simply succeeded, and the keeps that have a result.
+        self._renewals: dict[int, dict[asyncio.Task[None], Tries]] = {}
         # The report of an end may be read together with its grant, before the lease is kept.
         self._early_ends: OrderedDict[int, tuple[int, str, Loss]] = OrderedDict()
         self._renounced: deque[str] = deque(maxlen=_RENOUNCED_MAX)
@@ -133,7 +137,7 @@ class Keeper:
         # All are lost before the first holder is told, which takes longer.
         for lease in leases:
             own_loss = lease.facts.loss_at(now) if lease.is_single else None
-            lease.facts = lease.facts._replace(loss=own_loss or loss)
+            lease.facts = lease.facts.lost(own_loss or loss)
             lease.end(End(own_loss or loss))
         for lease in leases:
             self.forget(lease)
@@ -202,8 +206,11 @@ class Keeper:
     def _unplan(self, key: int) -> None:
         self._planned.pop(key, None)
         self._renewer.forget(key)
-        for renewal in self._renewals.pop(key, ()):
-            renewal.cancel()
+        self._first_tries.withdraw(key)
+        if renewals := self._renewals.pop(key, None):
+            for task, tries in renewals.items():
+                task.cancel()
+                tries.close()
 
     def forget(self, lease: Lease) -> None:
         """Stops renewing a lease that has ended, and tells its watchers."""
@@ -225,7 +232,7 @@ class Keeper:
             self.lose_session(lease.session, loss)
         elif lease.key in self.leases:
             facts = self._renewer.ended(lease.key, loss)
-            self._publish(lease, facts or lease.facts._replace(loss=loss))
+            self._publish(lease, facts or lease.facts.lost(loss))
 
     def renounce(self, ended: Lease, how: Loss) -> None:
         """Ends a grant for each call that shares it, now or later, before its end is sent.
@@ -252,26 +259,36 @@ class Keeper:
         self._renewer.hurry(self._clock())
         self._set_timer()
 
-    def tick(self) -> None:
-        """Publishes what time has changed, and starts the renewals that are due."""
+    def tick(self, renewed: Iterable[tuple[Call, wire.Renewed]] = ()) -> None:
+        """Publishes what answers and time have changed, and starts the renewals that are due."""
         self.stop_timer()
         now = self._clock()
+        for call, answer in renewed:
+            if lease := self.leases.get(call.key):
+                lease.queue_length = answer.queue
+                term = Term(call.sent_at, answer.ttl_ms * MS, answer.is_final)
+                if facts := self._renewer.told(call.key, term, now):
+                    self._tell_holder(lease, facts)
         due = self._renewer.due(now)
         for key, facts in due.changed:
             # The loss of a session takes its single leases along.
             if entry := self._planned.get(key):
                 self._publish(entry, facts)
+        batches: defaultdict[int, dict[int, wire.Request]] = defaultdict(dict)
         for key in due.renew:
-            # A closed client ends a session with its last lock.
-            if (entry := self._planned.get(key)) is None:
+            entry = self._planned.get(key)
+            if isinstance(entry, Lease):
+                entry.renewal = entry.renewal or wire.renew(entry.resource, entry.lease_id)
+                batches[entry.timing.answer_within][key] = entry.renewal
+            elif entry is None:
+                # A closed client ends a session with its last lock.
                 continue
-            if isinstance(entry, Session) and entry.is_idle(now):
+            elif entry.is_idle(now):
                 self.end_session(entry)
-                continue
-            renewals = self._renewals.setdefault(key, set())
-            task = self._loop.create_task(self._renew(entry))
-            renewals.add(task)
-            task.add_done_callback(renewals.discard)
+            else:
+                batches[entry.timing.answer_within][key] = wire.keep(entry.proof)
+        for within, requests in batches.items():
+            self._first_tries.send(requests, within / SECOND)
         self._set_timer()
 
     def stop_timer(self) -> None:
@@ -287,21 +304,23 @@ class Keeper:
             self.stop_timer()
             self._timer = self._loop.call_at(at, self._tick_or_fail)
 
-    def _tick_or_fail(self) -> None:
+    def _tick_or_fail(self, renewed: Iterable[tuple[Call, wire.Renewed]] = ()) -> None:
         try:
-            self.tick()
+            self.tick(renewed)
         except Exception as error:
             spend_reserve()
             # Without the next tick, nothing would be renewed, and no holder would be told.
             self._engine.reactor.fail(f"of {error!r}")
 
-    async def _renew(self, entry: Lease | Session) -> None:
+    def _go_on(self, key: int, tries: Tries) -> None:
+        renewals = self._renewals.setdefault(key, {})
+        task = self._loop.create_task(self._renew(self._planned[key], tries))
+        renewals[task] = tries
+        task.add_done_callback(renewals.pop)
+
+    async def _renew(self, entry: Lease | Session, tries: Tries) -> None:
         links, renewer = self.links, self._renewer
-        if isinstance(entry, Session):
-            request = wire.keep(entry.proof)
-        else:
-            request = wire.renew(entry.resource, entry.lease_id)
-        with Tries(links, request) as tries:
+        with tries:
             renewal = await _renew_once(links, tries, entry.timing)
             renewal = await self._confirm(entry, renewal, entry.timing.answer_within / SECOND)
             self._note(entry, renewal, renewer.told(entry.key, renewal, self._clock()))
@@ -384,7 +403,8 @@ class Keeper:
             warn("the lock on %r is lost: %s", lease.resource, EXPLANATIONS[facts.loss])
             self._engine.settle()
             return
-        lease.notify()
+        if lease.watchers:
+            lease.notify()
         if facts.is_final and not before.is_final:
             warn("the lock on %r is near the policy's limit on holding it", lease.resource)
 

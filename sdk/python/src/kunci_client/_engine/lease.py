@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
+from .. import _wire as wire
 from .._clock import MS, SECOND
 from .._errors import Certainty, LockLost
 from .._reserve import spend_reserve
@@ -50,6 +51,8 @@ class Lease:
     lock_delay: int
     facts: Facts
     queue_length: int = 0
+    # The keeper makes this for the first renewal.
+    renewal: wire.Request | None = None
     # The caller has the request id or a `Transferred`, so another call can get the same grant.
     is_repeatable: bool = False
     session: "Session | None" = None

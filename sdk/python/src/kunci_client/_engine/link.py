@@ -114,16 +114,19 @@ class Link:
         """Ends the rest after a failure."""
         self._wanted.set()
 
-    def send(self, call: Call) -> None:
-        if self._serving is not None:
+    def send(self, *calls: Call) -> None:
+        # A working node also closes a connection, when its access token is removed.
+        may_connect = self._serving or self._last or self._wanted.is_set()
+        if not may_connect and self._loop.time() < self._not_before:
+            for call in calls:
+                call.tell(NoAnswer(Fate.NOT_SENT, self.why_down))
+            return
+        for call in calls:
             self._queue[call.tag] = call
-            self._serving.flush_soon()
-        elif self._last or self._wanted.is_set() or self._loop.time() >= self._not_before:
-            # A working node also closes a connection, when its access token is removed.
-            self._queue[call.tag] = call
+        if self._serving is None:
             self.wake()
         else:
-            call.tell(NoAnswer(Fate.NOT_SENT, self.why_down))
+            self._serving.flush_soon()
 
     def withdraw(self, call: Call) -> None:
         """Forgets a call. If it wasn't sent yet, it won't be."""
@@ -131,9 +134,12 @@ class Link:
         for connection in self._connections:
             connection.withdraw(call)
 
-    def doubt(self, waited: float) -> None:
+    def time_out(self, call: Call, waited: float) -> None:
+        """Tells a call that it is late, and has the connection check whether the node is there."""
         if self._serving is not None:
             self._serving.doubt(waited)
+        why = f"no answer from {self.address} within {waited:.3g} s"
+        call.tell(NoAnswer(Fate.LATE, why, is_node_up=self.health() is Health.UP))
 
     def close(self) -> None:
         self.task.cancel()

@@ -92,6 +92,10 @@ class Links:
             self.view.link_settled.clear()
             await self.view.link_settled.wait()
 
+    def best(self) -> Link:
+        """Returns the link for a first try."""
+        return self.pick([]) or self._links[0]
+
     def pick(self, tried: list[Link]) -> Link | None:
         """Returns the best untried link: the leader's, working ones in turn, a broken one last."""
         best: list[Link] = []

@@ -68,7 +68,7 @@ class Session:
         return task
 
     def end(self, loss: Loss) -> None:
-        self.facts = self.facts._replace(loss=loss)
+        self.facts = self.facts.lost(loss)
         for task in self._tasks:
             task.cancel()
 

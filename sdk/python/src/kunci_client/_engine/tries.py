@@ -9,7 +9,7 @@ from typing import Self
 
 from .. import _wire as wire
 from .call import Call, Fate, NoAnswer
-from .link import Health, Link
+from .link import Link
 from .links import Links
 from .reactor import resolve
 from .refusals import BEST_EFFORT, NO_LEADER, PAUSE, Passing, is_wrong_cell, passing
@@ -38,6 +38,8 @@ class Tries:
         # The calls that may still be answered.
         self.open_calls: set[Call] = set()
         self._awaited: Call | None = None
+        # The call that `take_over` has got, until `next` goes on from its result.
+        self._taken_over: Call | None = None
         self._result: wire.Outcome | NoAnswer | None = None
         self._late: deque[Decision] = deque()
         # A late refusal counts only if the next try has no answer: the lock may be free by now.
@@ -51,9 +53,19 @@ class Tries:
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
         while self.open_calls:
             call = self.open_calls.pop()
             call.link.withdraw(call)
+
+    def take_over(self, call: Call, result: wire.Outcome | NoAnswer) -> None:
+        """Makes a call that was sent without this object its first try."""
+        call.listener = self._hear
+        self._taken_over = self._awaited = call
+        self.open_calls.add(call)
+        self._hear(call, result)
 
     def begin_round(self) -> None:
         """Lets each link be tried once more."""
@@ -70,7 +82,7 @@ class Tries:
         """Tries the best link that this round hasn't tried. Returns `None` if there is none."""
         if self._late:
             return self._late.popleft()
-        link = self._links.pick(self._tried)
+        link = self._taken_over.link if self._taken_over else self._links.pick(self._tried)
         result = await self._follow(link, within) if link else None
         refusal, self._late_refusal = self._late_refusal, None
         if isinstance(result, Decision):
@@ -94,8 +106,11 @@ class Tries:
         for redirects in range(_REDIRECTS_MAX + 1):
             self._tried.append(link)
             self._new_leader = self._links.new_leader
-            call = Call(self._request, link, next(link.tags), self._links.clock(), self._hear)
-            result = await self._send(call, within)
+            if call := self._taken_over:
+                self._taken_over, result = None, self._result
+            else:
+                call = Call(self._request, link, next(link.tags), self._links.clock(), self._hear)
+                result = await self._send(call, within)
             if result is None:
                 return self._late.popleft()
             if isinstance(result, NoAnswer):
@@ -142,9 +157,7 @@ class Tries:
 
     def _time_out(self, call: Call, within: float) -> None:
         if call is self._awaited:
-            call.link.doubt(within)
-            why = f"no answer from {call.link.address} within {within:.3g} s"
-            call.tell(NoAnswer(Fate.LATE, why, is_node_up=call.link.health() is Health.UP))
+            call.link.time_out(call, within)
 
     def _hear(self, call: Call, result: wire.Outcome | NoAnswer) -> None:
         if not (isinstance(result, NoAnswer) and result.fate is Fate.LATE):
