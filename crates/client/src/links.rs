@@ -11,6 +11,7 @@ mod conversation;
 mod discovery;
 mod each;
 mod framing;
+mod given;
 mod link;
 mod link_request;
 mod link_status;
@@ -24,6 +25,7 @@ use crate::lease::state::LeaseEnded;
 use crate::network::call_error::CallError;
 use crate::network::connector::NodeConnector;
 use crate::network::http::{HttpServer, first_alive};
+use crate::protocol::request::Request;
 use crate::protocol::response::Decision;
 use crate::protocol::wire::Transient;
 use choice::{Candidate, Health, LinkId, choose};
@@ -40,6 +42,7 @@ use terms::LeaderNews;
 use tokio::sync::{OnceCell, mpsc};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+pub(crate) use given::TWO_CLUSTERS;
 pub(crate) use round::Round;
 
 /// The most addresses that are learned from redirects and lists of members. A cluster has fewer members.
@@ -68,6 +71,8 @@ struct LinksState {
     started: Once,
     /// Set once the first HTTP call has looked for a server that answers.
     probed: OnceCell<()>,
+    /// Set once the first acquire over HTTP has found that the servers belong to one cluster.
+    compared: OnceCell<()>,
     turn: AtomicUsize,
     /// Why renewals fail, until one is decided.
     renewal_failure: Mutex<Option<String>>,
@@ -122,7 +127,7 @@ impl Links {
     /// Connections by the native protocol to each `host:port`. Must be called inside a runtime. The connections are
     /// started when they are first needed.
     pub(crate) fn lines(addresses: &[String], clock: LeaseClock, connector: NodeConnector) -> Self {
-        Self::lines_of(ClusterView::default(), addresses, clock, connector)
+        Self::lines_of(ClusterView::of_given(addresses), addresses, clock, connector)
     }
 
     fn lines_of(
@@ -172,6 +177,7 @@ impl Links {
             next_id: AtomicU32::new(0),
             started: Once::new(),
             probed: OnceCell::new(),
+            compared: OnceCell::new(),
             turn: AtomicUsize::new(0),
             renewal_failure: Mutex::default(),
             _stops: stop.clone().drop_guard(),
@@ -322,6 +328,16 @@ impl LinksState {
             links.iter().take(silent).for_each(|link| link.pass_over());
         };
         Box::pin(self.probed.get_or_init(probe)).await;
+    }
+
+    /// HTTP has no welcome that names the cluster, so the first acquire asks every server for it.
+    async fn compare_servers(&self, request: &Request) -> Result<(), String> {
+        match &self.peers {
+            Peers::Http(servers) if servers.len() > 1 && request.needs_quorum() => {
+                Box::pin(self.compared.get_or_try_init(|| over_http::compare(servers))).await.copied()
+            }
+            Peers::Http(_) | Peers::Lines(..) => Ok(()),
+        }
     }
 
     fn pick(&self, tried: &[LinkId]) -> Option<Arc<Link>> {

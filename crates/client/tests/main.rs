@@ -12,3 +12,4 @@ mod kinds;
 mod new_leader;
 mod outages;
 mod sessions;
+mod two_clusters;

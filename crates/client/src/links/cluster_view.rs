@@ -4,6 +4,7 @@
 //! cell of the same federation is always refused, and its address is noted for that cell.
 
 use super::choice::LinkId;
+use super::given::{GivenAddresses, NamedCluster, Reached};
 use super::link_status::Source;
 use super::terms::{SentInTerm, Terms};
 use crate::lease::state::LeaseEnded;
@@ -39,6 +40,7 @@ pub(super) struct Welcome {
 #[derive(Debug, Default)]
 pub(super) struct ClusterView {
     facts: Mutex<KnownCluster>,
+    pub(super) given: GivenAddresses,
     /// Whether a connection has ever been up.
     pub(super) has_connected: AtomicBool,
     /// Whether a restored cell has taken this cluster's place, so that it is connected only for a request.
@@ -75,6 +77,11 @@ struct KnownCluster {
 }
 
 impl ClusterView {
+    /// The view of a client that was given these addresses.
+    pub(super) fn of_given(addresses: &[String]) -> Self {
+        Self { given: GivenAddresses::new(addresses), ..Self::default() }
+    }
+
     /// The view of connections that may only lead to the cell with this cluster id.
     pub(super) fn of_cell(cluster: &str) -> Self {
         let facts = KnownCluster {
@@ -108,6 +115,28 @@ impl ClusterView {
         if let Some(keeper) = self.keeper.get() {
             let _ = keeper.try_send(ended);
         }
+    }
+
+    /// Compares a welcome with those of the other given addresses, if it would decide which cluster the client uses.
+    ///
+    /// # Errors
+    /// When the addresses lead to unrelated clusters.
+    pub(super) async fn compare_welcome(
+        &self,
+        address: &str,
+        welcome: Option<&Welcome>,
+    ) -> Result<(), String> {
+        let Some(Welcome { cluster: Some(id), federation, .. }) = welcome else {
+            self.given.record(address, Reached::NoCluster);
+            return Ok(());
+        };
+        let cluster = NamedCluster { id: id.clone(), federation: federation.clone() };
+        self.given.record(address, Reached::Cluster(cluster.clone()));
+        let is_decided = {
+            let facts = self.facts();
+            facts.up > 0 || facts.cluster.as_ref() == Some(id)
+        };
+        if is_decided { Ok(()) } else { self.given.confirm(address, &cluster).await }
     }
 
     /// Notes the cluster that the server at `address` names in its welcome, which is the answer to the client's hello.
@@ -232,6 +261,7 @@ impl ClusterView {
 
     /// A connection to `address` has ended, and the leader there may be gone too.
     pub(super) fn record_disconnect(&self, address: &str) {
+        self.given.record(address, Reached::Unknown);
         let mut facts = self.facts();
         facts.up = facts.up.saturating_sub(1);
         facts.leader.take_if(|leader| **leader == *address);

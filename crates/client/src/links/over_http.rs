@@ -4,12 +4,14 @@
 
 use super::choice::Health;
 use super::cluster_view::ClusterView;
+use super::given::{COMPARED_WITHIN, GivenAddresses, NamedCluster, Reached};
 use super::link_request::{LinkOutcome, LinkRequest};
 use super::link_status::LinkStatus;
 use crate::network::http::HttpServer;
 use crate::protocol::response::Answered;
+use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use kunci_process::sleep;
+use kunci_process::{sleep, timeout};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -79,6 +81,23 @@ impl HttpLinkTask {
         };
         LinkRequest::answer(reply, outcome);
     }
+}
+
+/// Checks that the servers belong to one cluster. Any of them may get a call, so a majority isn't enough.
+pub(super) async fn compare(servers: &[HttpServer]) -> Result<(), String> {
+    let given = GivenAddresses::new(servers.iter().map(|server| server.url().to_string()));
+    let ask = async |server: &HttpServer| {
+        let answered = timeout(COMPARED_WITHIN, server.cluster()).await.ok().flatten();
+        // A response doesn't name its federation, so all cells count as related.
+        let cluster = answered
+            .map(|cluster| NamedCluster { id: cluster.id, federation: cluster.is_cell.then(String::new) });
+        given.record(&server.url(), cluster.clone().map_or(Reached::NoCluster, Reached::Cluster));
+        cluster.map(|cluster| (server.url(), cluster))
+    };
+    for (url, cluster) in join_all(servers.iter().map(ask)).await.into_iter().flatten() {
+        given.confirm(&url, &cluster).await?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

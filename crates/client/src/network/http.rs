@@ -67,6 +67,12 @@ pub(crate) struct AnsweringCluster {
     pub(crate) is_cell: bool,
 }
 
+impl AnsweringCluster {
+    fn of(response: &Response<Incoming>) -> Option<Self> {
+        cluster_of(response).map(|id| Self { id, is_cell: response.headers().contains_key(CELL_HEADER) })
+    }
+}
+
 /// A decision, and the cluster that has sent it.
 type ClusterDecision = (Decision, Option<AnsweringCluster>);
 
@@ -120,8 +126,7 @@ impl HttpServer {
                 CallError::NotSent(why) | CallError::Silence(why) if is_queued => CallError::NoAnswer(why),
                 error => error,
             })?;
-            let (status, is_cell) = (response.status(), response.headers().contains_key(CELL_HEADER));
-            let cluster = cluster_of(&response).map(|id| AnsweringCluster { id, is_cell });
+            let (status, cluster) = (response.status(), AnsweringCluster::of(&response));
             let body = self.body(response).await?;
             match Decision::read(request, status, body).map_err(|why| self.no_answer(&why))? {
                 None => is_queued = true,
@@ -163,6 +168,11 @@ impl HttpServer {
             Ok(Some(Decision::Refused(problem))) => Ok(Err(problem)),
             _ => Err(self.no_answer("neither a stream nor a refusal")),
         }
+    }
+
+    /// The server's cluster; `None` if it has none, or can't be reached.
+    pub(crate) async fn cluster(&self) -> Option<AnsweringCluster> {
+        AnsweringCluster::of(&self.exchange(&HttpCall::get("/livez"), None).await.ok()?)
     }
 
     /// Whether the server answers that it is alive.

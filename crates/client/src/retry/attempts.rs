@@ -3,6 +3,7 @@
 //! It neither sleeps nor sends. Its caller reports each attempt and its time.
 
 use crate::error::{Certainty, Error, ErrorKind, Retry, problem_text};
+use crate::links::TWO_CLUSTERS;
 use crate::network::call_error::CallError;
 use crate::network::tls::is_tls_refusal;
 use crate::protocol::wire::{self, Transient};
@@ -46,8 +47,9 @@ impl FailedAttempts {
         if !matches!(error, CallError::NotSent(_)) {
             self.certainty = Certainty::Unknown;
         }
-        // A node that is down mustn't hide that the others refuse the client.
-        if !self.last_failure.as_deref().is_some_and(is_tls_refusal) {
+        // A node that is down mustn't hide that the others refuse the client, or that it refuses them.
+        if !self.last_failure.as_deref().is_some_and(|why| is_tls_refusal(why) || why.contains(TWO_CLUSTERS))
+        {
             self.last_failure = Some(error.to_string());
         }
     }

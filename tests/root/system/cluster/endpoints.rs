@@ -170,6 +170,11 @@ fn endpoints_of_separate_clusters_are_reported() {
         assert_eq!(ran.code, Some(1), "{ran:?}");
         has(&ran.stderr, "the endpoints belong to two clusters");
     }
+    for words in ["acquire job", "exec job -- true"] {
+        let ran = ask(&nodes, &[0, 1], words);
+        assert_eq!(ran.code, Some(69), "{ran:?}");
+        has(&ran.stderr, "the endpoints belong to two clusters");
+    }
 }
 
 /// Kills a node, and starts it with an empty directory and default settings.

@@ -1,7 +1,7 @@
 //! The task that connects a link, and reconnects it when it breaks.
 
 use crate::links::choice::{Health, LinkId};
-use crate::links::cluster_view::ClusterView;
+use crate::links::cluster_view::{ClusterView, Welcome};
 use crate::links::conversation::{Conversation, ConversationEnd};
 use crate::links::link_request::LinkRequest;
 use crate::links::link_status::{LinkStatus, Source};
@@ -128,7 +128,7 @@ impl LinkTask {
         end
     }
 
-    async fn open(&self) -> Result<Conversation, String> {
+    async fn say_hello(&self) -> Result<(Conversation, Option<Welcome>), String> {
         let connecting =
             kunci_process::timeout_after_lookup(CONNECT_WITHIN, self.connector.connect(&self.address)).await;
         let stream = match connecting {
@@ -143,9 +143,16 @@ impl LinkTask {
             Conversation::open(stream, link, self.status.clone(), self.cluster_view.clone(), &self.connector)
                 .await
         };
-        let (conversation, welcome) = timeout(WELCOME_WITHIN, welcomed)
+        timeout(WELCOME_WITHIN, welcomed)
             .await
-            .map_err(|_| format!("connected, and no welcome within {WELCOME_WITHIN:?}"))??;
+            .map_err(|_| format!("connected, and no welcome within {WELCOME_WITHIN:?}"))?
+    }
+
+    async fn open(&self) -> Result<Conversation, String> {
+        let answered = self.say_hello().await;
+        let welcome = answered.as_ref().ok().and_then(|(_, welcome)| welcome.as_ref());
+        self.cluster_view.compare_welcome(&self.address, welcome).await?;
+        let (conversation, welcome) = answered?;
         // This connection may replace a silent one.
         self.cluster_view.forget_term(self.id);
         if let Some(mut welcome) = welcome {
@@ -185,6 +192,7 @@ impl LinkTask {
                 () = self.status.wanted.notified() => if kunci_process::now() >= not_before {
                     return PauseEnd::Over(None);
                 },
+                () = self.cluster_view.given.awaited(&self.address) => return PauseEnd::Over(None),
                 order = orders.recv() => match order {
                     None => return PauseEnd::Unwanted,
                     // A caller that has stopped waiting needs no connection.
