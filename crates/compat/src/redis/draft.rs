@@ -108,6 +108,8 @@ pub(crate) struct Footprint {
     pub(crate) tracked: BTreeSet<ResourceName>,
     /// The keys that it has deleted, other than lists and sets.
     pub(crate) released: BTreeSet<ResourceName>,
+    /// The sets and sorted sets that have handed it a member.
+    pub(crate) popped: BTreeSet<ResourceName>,
     /// Whether it has called another writing command than `PEXPIRE`.
     pub(crate) does_more_than_extend: bool,
     /// Whether it has put a string on the condition that the key exists, which is how ShedLock extends a lock.
@@ -449,6 +451,12 @@ impl<'a> KeyDraft<'a> {
         } else {
             self.footprint.written.remove(name);
         }
+        Ok(())
+    }
+
+    /// Notes that a set or sorted set hands a member out. The values alone don't tell that from a holder that removes itself.
+    pub(crate) fn record_pop(&mut self, key: &[u8]) -> CommandResult<()> {
+        self.footprint.popped.insert(self.name(key)?);
         Ok(())
     }
 

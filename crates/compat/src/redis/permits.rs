@@ -1,8 +1,9 @@
-//! Tells a taken permit from a returned one, for semaphores in a list or a number. A closure refuses only the first.
+//! Tells a taken permit from a returned one, for semaphores in a list, a set or a number. A closure refuses only the first.
 //!
 //! A semaphore counts either its free permits or its taken ones. Its first step shows which, because that step takes a permit.
 
 use crate::redis::draft::{Footprint, NameSource, NameState};
+use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::names::is_channel;
 use crate::redis::number::float;
 use crate::redis::value::{RedisType, member_count};
@@ -23,6 +24,17 @@ pub fn takes_permit(before: &KeyValue, after: Option<&KeyValue>) -> bool {
 /// Whether a value is a Redis list. Sets and sorted sets are stored in the same form.
 pub fn is_list(value: &KeyValue) -> bool {
     RedisType::of(value) == RedisType::List
+}
+
+/// Refuses a job that pops a member of a closed set or sorted set, unless it releases a lock and tidies up its waiters.
+pub(crate) fn check_pops(
+    footprint: &Footprint,
+    is_closed: impl Fn(&ResourceName) -> bool,
+) -> CommandResult<()> {
+    match footprint.popped.iter().find(|name| footprint.released.is_empty() && is_closed(name)) {
+        Some(name) => Err(CommandFault::refused(format_args!("{name} is closed, and hands out no member"))),
+        None => Ok(()),
+    }
 }
 
 /// Tags the numbers and lists of one job that count taken permits, and lets a returned permit make a closed list anew.

@@ -74,7 +74,7 @@ fn a_closed_lock_with_members_gets_no_new_one_and_its_holders_renew_and_release(
 }
 
 #[test]
-fn a_closed_list_or_number_gives_no_permit_and_takes_one_back() {
+fn a_closed_list_set_or_number_gives_no_permit_and_takes_one_back() {
     let nodes = Cluster::of(1).flags(PROTOCOLS).start();
     let mut client = Client::to(nodes.address(0));
     let publishing =
@@ -88,6 +88,9 @@ fn a_closed_list_or_number_gives_no_permit_and_takes_one_back() {
         "SET taken 0",
         "INCRBY taken 2",
         "RPUSH pool a",
+        "SADD set a b",
+        "SADD last a",
+        "ZADD sorted 1 a 2 b",
         "RPOPLPUSH pool in-use",
         &publishing("'incrby','signals',2"),
         "SET lock me PX 600000",
@@ -102,6 +105,7 @@ fn a_closed_list_or_number_gives_no_permit_and_takes_one_back() {
         "RPUSH all-taken a",
         "INCR free",
         "DECR taken",
+        "SREM set b",
         "RPOPLPUSH in-use pool",
         &publishing("'incr','signals'"),
     ] {
@@ -113,6 +117,10 @@ fn a_closed_list_or_number_gives_no_permit_and_takes_one_back() {
         "LREM list 0 a",
         "LTRIM list 1 1",
         "LPOP all-taken",
+        "SPOP set",
+        "SPOP last",
+        "ZPOPMIN sorted",
+        "BZPOPMAX sorted 1",
         "RPOPLPUSH pool in-use",
         "INCR invoice",
         "DECR free",

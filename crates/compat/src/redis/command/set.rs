@@ -53,6 +53,9 @@ pub(super) fn pop(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
     let members = members(draft, &words[0])?;
     let mut taken = from_anywhere(draft, members);
     taken.truncate(count.unwrap_or(1));
+    if !taken.is_empty() {
+        draft.record_pop(&words[0])?;
+    }
     remove(draft, &[&words[..1], &taken].concat())?;
     Ok(if count.is_some() {
         RedisAnswer::Set(RedisAnswer::texts(taken))

@@ -212,6 +212,7 @@ fn take(draft: &mut KeyDraft<'_>, key: &[u8], end: End, count: usize) -> Command
     let mut set = SortedSet::read(draft, key)?;
     let taken = end.take(&mut set.members, count);
     if !taken.is_empty() {
+        draft.record_pop(key)?;
         set.write(draft)?;
     }
     Ok(with_scores(taken))

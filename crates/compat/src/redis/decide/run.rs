@@ -7,7 +7,7 @@ use crate::redis::draft::{NameSource, RunContext};
 use crate::redis::job::{KeyJob, Run};
 use crate::redis::knowledge::NameKnowledge;
 use crate::redis::limits::{FULL_BUDGET, HOT_GROUP_TIME_MAX, QUICK_BUDGET, ScriptBudget};
-use crate::redis::permits::tag_permits;
+use crate::redis::permits::{check_pops, tag_permits};
 use crate::redis::redlock::RedlockServer;
 use crate::redis::release::{check_holders, tag_extension, tag_wake_ups};
 use kunci_process::{fair, now, since};
@@ -123,11 +123,12 @@ impl KeyUser {
             Some(node) => RedlockServer { keys, node, patterns }.run(job, source, context),
             None => job.run(source, context, &[]),
         };
-        if let Err(fault) = check_holders(&footprint) {
+        let is_closed = |name: &ResourceName| keys.is_closed(name);
+        if let Err(fault) = check_holders(&footprint).and_then(|()| check_pops(&footprint, is_closed)) {
             return (fault.into(), footprint.without_writes());
         }
         tag_wake_ups(&mut footprint);
-        tag_permits(&mut footprint, source, |name| keys.is_closed(name));
+        tag_permits(&mut footprint, source, is_closed);
         tag_extension(&mut footprint);
         (answer, footprint)
     }
