@@ -4,6 +4,7 @@ use crate::cluster_id::ClusterId;
 use crate::member::Member;
 use crate::peers::Peers;
 use kunci_types::NodeId;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -105,6 +106,14 @@ impl Roster {
     /// All members, with their addresses.
     pub fn members(&self) -> BTreeMap<NodeId, Member> {
         self.known().members.clone()
+    }
+
+    /// The members other than `leader`, in the order in which they stand for election when it ends: higher priorities first.
+    pub fn successors(&self, leader: NodeId) -> Vec<NodeId> {
+        let known = self.known();
+        let mut others: Vec<_> = known.members.keys().copied().filter(|id| *id != leader).collect();
+        others.sort_by_key(|id| Reverse(known.members[id].priority));
+        others
     }
 
     /// Stores a newer membership.

@@ -2,9 +2,10 @@
 
 mod append_link;
 mod append_stream;
-mod commit_notices;
 mod heartbeats;
+mod pacing;
 mod requests;
+mod spare;
 
 use super::address::current_address;
 use super::overdue::OverdueEntries;
@@ -13,8 +14,7 @@ use super::stored::StoredEntries;
 use crate::quorum::Snapshot;
 use crate::raft_types::{TypeConfig, Vote};
 use crate::storage::snapshot_store::SnapshotFile;
-use append_link::{AppendLink, Broken};
-use commit_notices::with_fewer_notices;
+use append_link::{Answered, AppendLink, Broken};
 use futures::{Stream, StreamExt as _};
 use kunci_transport::{DialError, Dialer, Member, Purpose};
 use kunci_types::{LogIndex, NodeId};
@@ -28,10 +28,13 @@ use openraft::raft::{
     AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
+use pacing::{MayWait, paced};
 pub(crate) use requests::{PeerRequestError, PeerRequests};
+use spare::QuickAnswers;
 use std::iter;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// The library's backoff after an error, which grows with each try. It is short, so that a member that is back is noticed
 /// soon.
@@ -50,6 +53,9 @@ pub(crate) struct PeerNetworks {
     /// The entries that were unanswered at such a time.
     pub(crate) overdue: OverdueEntries,
     pub(crate) stored: StoredEntries,
+    /// Kept apart, because a member with a slow disk still answers heartbeats quickly.
+    quick_entries: QuickAnswers,
+    quick_heartbeats: QuickAnswers,
 }
 
 impl PeerNetworks {
@@ -60,6 +66,8 @@ impl PeerNetworks {
             silent_max,
             overdue: OverdueEntries::default(),
             stored: StoredEntries::default(),
+            quick_entries: QuickAnswers::default(),
+            quick_heartbeats: QuickAnswers::default(),
         }
     }
 
@@ -73,6 +81,7 @@ impl PeerNetworks {
             stored_before_link: LogIndex::default(),
             retry_last,
             is_for_heartbeats: false,
+            heartbeat_due: kunci_process::now(),
         }
     }
 }
@@ -108,6 +117,8 @@ pub(crate) struct PeerClient {
     stored_before_link: LogIndex,
     retry_last: Duration,
     is_for_heartbeats: bool,
+    /// When a spare member gets its next heartbeat. Each read asks for one.
+    heartbeat_due: Instant,
 }
 
 impl PeerClient {
@@ -122,7 +133,12 @@ impl PeerClient {
         Ok(AppendLink::over(dialer.connect(self.to, &address, Purpose::Append).await?, *silent_max))
     }
 
-    fn note_answer(&self, answer: &AppendResult<TypeConfig>) {
+    fn note_answer(&self, Answered { answer, took, had_entries }: &Answered) {
+        if self.is_for_heartbeats {
+            self.networks.quick_heartbeats.note_answer(self.to, *took);
+        } else if *had_entries {
+            self.networks.quick_entries.note_answer(self.to, *took);
+        }
         if let Err(AppendError::Conflict { log_id, .. }) = answer {
             self.networks.stored.note_lack(self.to, LogIndex::new(log_id.index), self.stored_before_link);
         }
@@ -187,8 +203,14 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
         let answers = if self.is_for_heartbeats {
             heartbeats::run(self, input, option.hard_ttl())
         } else {
-            let (roster, to) = (self.networks.dialer.roster().clone(), self.to);
-            append_stream::run(self, with_fewer_notices(input, move || roster.has_clients(to)).boxed())
+            let (dialer, quick, to) =
+                (self.networks.dialer.clone(), self.networks.quick_entries.clone(), self.to);
+            let may_wait = move || match dialer.roster().has_clients(to) {
+                true => MayWait::Nothing,
+                false if quick.is_spare(&dialer, to) => MayWait::NoticesAndEntries,
+                false => MayWait::Notices,
+            };
+            append_stream::run(self, paced(input, may_wait).boxed())
         };
         Box::pin(async move { Ok(answers) })
     }

@@ -41,6 +41,14 @@ struct PendingAnswer {
     bytes: usize,
     /// The request's first entry, if it has any.
     first_entry: Option<LogId>,
+    sent_at: Instant,
+}
+
+/// An answer, and what is known of its request.
+pub(super) struct Answered {
+    pub(super) answer: AppendResult<TypeConfig>,
+    pub(super) took: Duration,
+    pub(super) had_entries: bool,
 }
 
 /// Why a request has no answer.
@@ -98,7 +106,8 @@ impl AppendLink {
         let frame = Frame::holding(APPEND, &(self.next_number, request.to_form()))?;
         let (bytes, first_entry) = (frame.body.len(), request.entries.first().map(|entry| entry.log_id));
         let is_first = self.owed.is_empty();
-        self.owed.push_back(PendingAnswer { number: self.next_number, bytes, first_entry });
+        let sent_at = kunci_process::now();
+        self.owed.push_back(PendingAnswer { number: self.next_number, bytes, first_entry, sent_at });
         self.owed_bytes += bytes;
         self.next_number += 1;
         timeout(self.time_allowed(), self.writer.send(&frame)).await.map_err(|_| self.silence())??;
@@ -109,16 +118,16 @@ impl AppendLink {
     }
 
     /// Waits for the next answer. While none is to come, it waits for the connection to end. Cancel-safe.
-    pub(super) async fn answer(&mut self) -> Result<AppendResult<TypeConfig>, Broken> {
+    pub(super) async fn answer(&mut self) -> Result<Answered, Broken> {
         while self.unwanted > 0 {
             // After a refusal the other end answers nothing more.
-            self.any_answer().await?.map_err(|_| Broken::Closed)?;
+            self.any_answer().await?.answer.map_err(|_| Broken::Closed)?;
             self.unwanted -= 1;
         }
         self.any_answer().await
     }
 
-    async fn any_answer(&mut self) -> Result<AppendResult<TypeConfig>, Broken> {
+    async fn any_answer(&mut self) -> Result<Answered, Broken> {
         let frame = if self.owed.is_empty() {
             self.answers.next().await
         } else {
@@ -136,7 +145,11 @@ impl AppendLink {
             answered.ok_or_else(|| malformed(format!("the answer to request {number} is out of turn")))?;
         self.owed_bytes -= answered.bytes;
         self.progress = kunci_process::now();
-        Ok(answer)
+        Ok(Answered {
+            answer,
+            took: self.progress - answered.sent_at,
+            had_entries: answered.first_entry.is_some(),
+        })
     }
 
     /// How long the member may be silent with the requests that are in flight.

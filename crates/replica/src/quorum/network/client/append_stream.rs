@@ -82,10 +82,10 @@ impl<'c> AppendRun<'c> {
             tokio::select! {
                 biased;
                 answer = link.answer() => match answer {
-                    Ok(answer) => {
+                    Ok(answered) => {
                         self.again = None;
-                        self.client.note_answer(&answer);
-                        return Ok(Some(answer));
+                        self.client.note_answer(&answered);
+                        return Ok(Some(answered.answer));
                     }
                     Err(_) if is_idle => self.link = None,
                     Err(broken) => self.try_again(broken).await?,

@@ -3,10 +3,12 @@
 //! The library sends no heartbeat while one is unanswered. If only the answers are late, the followers would hear nothing, and
 //! would depose a leader that is alive. The repeats only keep the followers waiting: their answers are passed over.
 
+use super::pacing::PACE;
 use super::{Appended, PeerClient, append_stream};
 use crate::raft_types::TypeConfig;
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt};
+use kunci_process::{now, sleep_until};
 use openraft::raft::AppendEntriesRequest;
 use std::time::Duration;
 
@@ -23,5 +25,13 @@ pub(super) fn run(
         });
         stream::iter([heartbeat]).chain(repeats)
     });
-    stream::once(append_stream::first_answer(client, repeated.boxed())).flat_map(stream::iter).boxed()
+    let answer = async move {
+        let PeerClient { networks, to, heartbeat_due, .. } = &*client;
+        if now() < *heartbeat_due && networks.quick_heartbeats.is_spare(&networks.dialer, *to) {
+            sleep_until(*heartbeat_due).await;
+        }
+        client.heartbeat_due = now() + PACE;
+        append_stream::first_answer(client, repeated.boxed()).await
+    };
+    stream::once(answer).flat_map(stream::iter).boxed()
 }
