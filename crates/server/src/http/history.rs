@@ -4,25 +4,8 @@
 //! them from.
 
 use super::connections::HttpConnections;
-use crate::http_format::headers::CLUSTER;
 use crate::http_format::response::HttpRefusal;
-use axum::extract::{Request, State};
-use axum::middleware::Next;
-use axum::response::{IntoResponse as _, Response};
 use kunci_api::wire::{Code, Problem};
-
-/// Refuses a call whose header `Kunci-Cluster` names another cluster than this one.
-pub(super) async fn of_this_cluster(
-    State(shared): State<HttpConnections>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let named = request.headers().get(CLUSTER).map(|named| named.to_str().unwrap_or("not text"));
-    match shared.check_cluster(named) {
-        Ok(()) => next.run(request).await,
-        Err(failure) => failure.into_response(),
-    }
-}
 
 impl HttpConnections {
     /// Refuses a call that names another cluster than the one that this node belongs to, or a cell of its federation.

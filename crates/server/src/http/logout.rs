@@ -6,9 +6,10 @@
 use super::connections::HttpConnections;
 use super::credentials::{LOGGED_OUT, LOGOUT_PATH, SESSION_COOKIE, is_of_dashboard, session};
 use crate::http_format::request::PeerClosed;
+use crate::routing::cells::across_cells;
 use crate::service::CallSource;
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
 use http::header::{CONTENT_LENGTH, SET_COOKIE};
@@ -25,18 +26,20 @@ const AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// The logouts that this node still has to complete. Clones share their state.
 #[derive(Clone)]
 pub(super) struct Logouts {
-    shared: HttpConnections,
+    pub(super) shared: HttpConnections,
     /// Each is a session in the replicated state, which limits their number.
     pending: Arc<Mutex<BTreeSet<AccessTokenId>>>,
 }
 
-/// Middleware that removes the cookie at a logout, and repeats a logout that the cluster couldn't record.
-pub(super) async fn logging_out(State(logouts): State<Logouts>, request: Request, next: Next) -> Response {
-    if request.uri().path() != LOGOUT_PATH || request.method() != Method::POST {
-        return next.run(request).await;
-    }
+pub(super) fn is_logout(request: &Request) -> bool {
+    request.uri().path() == LOGOUT_PATH && request.method() == Method::POST
+}
+
+/// Removes the cookie at a logout, and repeats a logout that the cluster couldn't record.
+pub(super) async fn log_out(logouts: Logouts, request: Request, next: Next) -> Response {
     let (parts, body) = request.into_parts();
-    let mut response = next.clone().run(Request::from_parts(parts.clone(), body)).await;
+    let mut response =
+        across_cells(&logouts.shared, Request::from_parts(parts.clone(), body), next.clone()).await;
     if is_of_dashboard(&parts.headers) || response.status().is_success() {
         // The page learns from its own cookie that a node has taken the logout over.
         for name in [LOGGED_OUT.0, SESSION_COOKIE] {
@@ -75,7 +78,8 @@ impl Logouts {
         parts.headers.remove(CONTENT_LENGTH);
         while self.session_of(&parts).is_some() {
             kunci_process::sleep(AGAIN_AFTER).await;
-            let response = next.clone().run(Request::from_parts(parts.clone(), Body::empty())).await;
+            let request = Request::from_parts(parts.clone(), Body::empty());
+            let response = across_cells(&self.shared, request, next.clone()).await;
             if !response.status().is_server_error() {
                 return;
             }

@@ -6,19 +6,16 @@
 
 use super::connections::HttpConnections;
 use crate::http_format::headers::REPLICATION;
-use axum::extract::{Request, State};
-use axum::middleware::Next;
-use axum::response::{IntoResponse as _, Response};
+use crate::http_format::response::HttpRefusal;
+use http::HeaderMap;
 use kunci_api::wire::Problem;
 
-/// In a best-effort cluster, refuses a call whose header names another replication mode.
-pub(super) async fn of_this_mode(
-    State(shared): State<HttpConnections>,
-    request: Request,
-    next: Next,
-) -> Response {
-    match (shared.best_effort_mode(), request.headers().get(REPLICATION)) {
-        (Some(ours), Some(named)) if named != ours => shared.refuse(Problem::best_effort()).into_response(),
-        _ => next.run(request).await,
+impl HttpConnections {
+    /// In a best-effort cluster, refuses a call whose header names another replication mode.
+    pub(super) fn check_mode(&self, headers: &HeaderMap) -> Result<(), HttpRefusal> {
+        match (self.best_effort_mode(), headers.get(REPLICATION)) {
+            (Some(ours), Some(named)) if named != ours => Err(self.refuse(Problem::best_effort())),
+            _ => Ok(()),
+        }
     }
 }

@@ -1,14 +1,13 @@
 //! The table of HTTP routes, and the response for an unknown path.
 
 use super::connections::HttpConnections;
-use super::history::of_this_cluster;
-use super::logout::{Logouts, logging_out};
+use super::logout::{Logouts, is_logout, log_out};
 use super::measured::measured_to_leader;
-use super::replication::of_this_mode;
 use super::{
     access, acquire, audit, backup, cells, closures, cluster, dashboard, events, health, import, init, jobs,
     leases, locks, metrics, openapi, policy, sessions, terraform,
 };
+use crate::http_format::headers::CLUSTER;
 use crate::http_format::query::parameters;
 use crate::http_format::response::HttpRefusal;
 use crate::http_format::terraform::ROUTE as TERRAFORM_ROUTE;
@@ -28,11 +27,21 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .merge(dashboard::routes())
         .fallback(no_such_path)
         .method_not_allowed_fallback(no_such_method)
-        .layer(from_fn_with_state(shared.routing.clone(), across_cells))
-        .layer(from_fn_with_state(Logouts::new(shared.clone()), logging_out))
-        .layer(from_fn_with_state(shared.clone(), of_this_cluster))
-        .layer(from_fn_with_state(shared.clone(), of_this_mode))
+        .layer(from_fn_with_state(Logouts::new(shared.clone()), around_every_route))
         .with_state(shared)
+}
+
+/// One layer for all of this, because each layer clones the layers below it for every request.
+async fn around_every_route(State(logouts): State<Logouts>, request: Request, next: Next) -> Response {
+    let (shared, headers) = (&logouts.shared, request.headers());
+    let cluster = headers.get(CLUSTER).map(|named| named.to_str().unwrap_or("not text"));
+    if let Err(refusal) = shared.check_mode(headers).and_then(|()| shared.check_cluster(cluster)) {
+        return refusal.into_response();
+    }
+    if is_logout(&request) {
+        return Box::pin(log_out(logouts, request, next)).await;
+    }
+    across_cells(shared, request, next).await
 }
 
 /// The node answers the routes about itself, and the leader answers all others.

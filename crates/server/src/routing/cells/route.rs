@@ -10,7 +10,7 @@ use crate::routing::context::RoutingContext;
 use crate::routing::incoming::{FromCell, PassedOn};
 use crate::routing::matched_route::is_acquire;
 use crate::service::{EndedLease, MOVE_WAIT_MAX, Service, wrong_cell};
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{MatchedPath, Request};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use futures::future::join_all;
@@ -26,12 +26,12 @@ use std::sync::Arc;
 /// How many cells a call about one resource tries. Each has a newer owner than the one before.
 const HOPS_MAX: usize = 4;
 
-/// Middleware for all public routes. Outside a federation it does nothing.
-pub(crate) async fn across_cells(State(routing): State<Routing>, request: Request, next: Next) -> Response {
+/// Takes a call of a public route to the cells that it is about. Outside a federation it only runs `next`.
+pub(crate) async fn across_cells(routing: &Routing, request: Request, next: Next) -> Response {
     if let Some(view) = routing.service.get().and_then(Service::federation)
         && let Some(route) = request.extensions().get::<MatchedPath>().cloned()
         && !request.uri().path().starts_with(between::PATHS)
-        && let Some(context) = RoutingContext::of(&routing)
+        && let Some(context) = RoutingContext::of(routing)
     {
         return Box::pin(in_federation(context, view, route, request, next)).await;
     }
