@@ -141,6 +141,14 @@ impl Backup {
         Ok(Self { header: reader.header().clone(), table })
     }
 
+    /// The cluster id and the revision that a backup begins with; `None` if it begins otherwise. The rest isn't read or checked.
+    pub fn read_origin(from: impl Read) -> Option<(String, u64)> {
+        let mut reader = SnapshotReader::<_, BackupHeader>::begin(from).ok()?;
+        let mut restore = Restore::default();
+        restore.chunk(&reader.next_chunk().ok()??).ok()?;
+        Some((reader.header().cluster.clone(), restore.revision()?.get()))
+    }
+
     /// Writes the backup, without the ended requests.
     ///
     /// # Errors

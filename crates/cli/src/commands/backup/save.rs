@@ -7,6 +7,8 @@ use crate::files;
 use crate::flags::{AskArgs, RetryArgs};
 use crate::output::Output;
 use clap::Args;
+use kunci_server::backup::Backup;
+use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -66,16 +68,20 @@ pub(super) async fn run(args: &SaveArgs, output: &Output) -> Result<Exit, Failur
 /// Renames the file at `path` if it is a sound backup that has what `new` lacks. It may be the only backup of a cluster that has
 /// lost its data and begun anew, or be newer than what is left in a damaged directory.
 fn keep_unless_outdated(path: &Path, new: &BackupJson, output: &Output) -> io::Result<()> {
-    let Ok((_, old)) = file::read(path, path, output) else { return Ok(()) };
-    let (extension, what) = if old.cluster_id != new.cluster_id {
-        let id: String = old.cluster_id.chars().filter(char::is_ascii_alphanumeric).collect();
+    let Some((cluster_id, revision)) = File::open(path).ok().and_then(Backup::read_origin) else {
+        return Ok(());
+    };
+    let (extension, what) = if cluster_id != new.cluster_id {
+        let id: String = cluster_id.chars().filter(char::is_ascii_alphanumeric).collect();
         (id.clone(), format!("a backup of another cluster, {id}"))
-    } else if old.contents.revision > new.contents.revision {
-        let revision = old.contents.revision;
+    } else if revision > new.contents.revision {
         (format!("revision-{revision}"), format!("a newer backup, of revision {revision}"))
     } else {
         return Ok(());
     };
+    if file::read(path, path, output).is_err() {
+        return Ok(());
+    }
     let kept = path.with_added_extension(extension);
     files::put_in_place(path, &kept)?;
     output.message(&format!("{} was {what}: it is kept as {}", path.display(), kept.display()));

@@ -31,6 +31,7 @@ use crate::records::session_record::SessionRecord;
 use crate::records::time_of_day::TimeOfDay;
 use crate::state::store::RecordStore;
 use crate::state::table::LockTable;
+use kunci_types::Revision;
 use triomphe::Arc;
 
 /// Builds a table from the chunks of a snapshot, fed in order.
@@ -78,6 +79,11 @@ impl Restore {
             }
         }
         reader.end("a snapshot chunk")
+    }
+
+    /// The revision of the table, once the first chunk was read.
+    pub fn revision(&self) -> Option<Revision> {
+        self.begun.as_ref().map(|(table, _)| table.revision())
     }
 
     /// The table, once every chunk was read.
