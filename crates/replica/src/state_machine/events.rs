@@ -3,8 +3,10 @@
 //! It is equal on every node that applied the same entries. It never waits for a slow reader: one that falls out of the ring
 //! gets an error.
 
+mod chains;
 mod sleepers;
 
+use chains::Chains;
 use kunci_core::event::{Event, EventKind};
 use kunci_core::view::ClosureView;
 use kunci_types::{ResourceName, ResourceScope, Revision, WallTime};
@@ -46,14 +48,23 @@ pub(crate) struct Events {
 #[derive(Debug)]
 struct Ring {
     events: VecDeque<Event>,
-    /// For each of `events`, the time of day that the leader wrote into its log entry.
-    wall_times: VecDeque<Option<WallTime>>,
+    /// One for each of `events`.
+    notes: VecDeque<EventNote>,
+    chains: Chains,
     /// The ring has the events after this revision.
     after: Revision,
     value_bytes: usize,
     phase: RingPhase,
     sleepers: Sleepers,
     events_since_reminder: usize,
+}
+
+#[derive(Debug)]
+struct EventNote {
+    /// The time of day that the leader wrote into the event's log entry.
+    wall_time: Option<WallTime>,
+    /// The event before it in its chain.
+    earlier: Revision,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +78,8 @@ impl Events {
     pub(crate) fn new(revision: Revision) -> Arc<Self> {
         let ring = Mutex::new(Ring {
             events: VecDeque::new(),
-            wall_times: VecDeque::new(),
+            notes: VecDeque::new(),
+            chains: Chains::default(),
             after: revision,
             value_bytes: 0,
             phase: RingPhase::Open,
@@ -82,7 +94,8 @@ impl Events {
         let mut ring = self.ring();
         ring.wake_all();
         ring.events.clear();
-        ring.wall_times.clear();
+        ring.notes.clear();
+        ring.chains = Chains::default();
         ring.value_bytes = 0;
         ring.after = revision;
         drop(ring);
@@ -96,7 +109,7 @@ impl Events {
         let length = ring.events.len();
         if length + events.len() > SMALL_RING_EVENTS {
             ring.events.reserve_exact(EVENTS_MAX - length);
-            ring.wall_times.reserve_exact(EVENTS_MAX - length);
+            ring.notes.reserve_exact(EVENTS_MAX - length);
         }
         for event in events {
             ring.wake_for(event);
@@ -104,12 +117,13 @@ impl Events {
             while (ring.events.len() == EVENTS_MAX || ring.value_bytes > VALUE_BYTES_MAX)
                 && let Some(dropped) = ring.events.pop_front()
             {
-                ring.wall_times.pop_front();
+                ring.notes.pop_front();
                 ring.after = dropped.revision;
                 ring.value_bytes -= dropped.value_bytes();
             }
             ring.events.push_back(event.clone());
-            ring.wall_times.push_back(wall_time);
+            let earlier = ring.chains.add(event);
+            ring.notes.push_back(EventNote { wall_time, earlier });
         }
         let since_reminder = ring.events_since_reminder + events.len();
         ring.events_since_reminder = since_reminder % REMIND_EVERY;
@@ -142,14 +156,18 @@ impl Events {
             | EventKind::RevisionRaised
             | EventKind::AccessChanged => false,
         };
-        let (mut events, mut next) = (Vec::new(), Some(Revision::MAX));
-        while let Some(newest) = next.filter(|_| events.len() < limit) {
+        let (mut events, mut next) = (Vec::new(), self.ring().chains.newest_of(resource));
+        'search: loop {
             kunci_process::fair::yield_if_due().await;
             let ring = self.ring();
-            let mut older = ring.events.range(..ring.place_after(newest)).rev();
-            let found = older.by_ref().take(SEARCHED_AT_ONCE).filter(of_resource);
-            events.extend(found.take(limit - events.len()).cloned());
-            next = older.next().map(|event| event.revision);
+            for _ in 0..SEARCHED_AT_ONCE {
+                let newer = &mut next[usize::from(next[1] > next[0])];
+                let Some(place) = ring.place_of(*newer).filter(|_| events.len() < limit) else {
+                    break 'search;
+                };
+                events.extend(ring.events.get(place).filter(of_resource).cloned());
+                *newer = ring.notes[place].earlier;
+            }
         }
         events.reverse();
         events
@@ -158,9 +176,7 @@ impl Events {
     /// The time of day of the event with this revision, while that event is kept.
     pub(crate) fn wall_time_of(&self, revision: Revision) -> Option<WallTime> {
         let ring = self.ring();
-        let place = ring.place_after(revision).checked_sub(1)?;
-        ring.events.get(place).filter(|event| event.revision == revision)?;
-        *ring.wall_times.get(place)?
+        ring.notes.get(ring.place_of(revision)?)?.wall_time
     }
 
     /// Watches from after a revision, or from now on.
@@ -207,6 +223,11 @@ impl Ring {
             return Err(Compacted { oldest: self.after });
         }
         Ok(self.events.get(self.place_after(after)).cloned())
+    }
+
+    /// The position in the ring of the event with this revision, while it is kept.
+    fn place_of(&self, revision: Revision) -> Option<usize> {
+        self.place_after(revision).checked_sub(1).filter(|place| self.events[*place].revision == revision)
     }
 
     /// The position in the ring of the first event after revision `after`. Each event raises the revision by at least one, so
@@ -363,6 +384,41 @@ mod tests {
         Event { revision, at: ClusterTime::START, place: 0, kind: EventKind::PolicyChanged }
     }
 
+    fn about(name: &str, revision: u64) -> Event {
+        let request = RequestKey::new(&Caller::Unproven(Owner::from_log("o")), &RequestId::from_log("r"));
+        let kind = EventKind::Resource {
+            resource: ResourceName::from_log(name),
+            owner: Owner::from_log("o"),
+            mode: LockMode::Exclusive,
+            change: ResourceChange::Queued,
+            span: None,
+            requester: Requester::Request {
+                request,
+                lease_id: LeaseId::from_bytes([0; 16]),
+                address: None,
+                session: None,
+            },
+        };
+        Event { kind, ..event(revision) }
+    }
+
+    #[tokio::test]
+    async fn a_history_has_the_kept_events_of_its_name_and_its_closures_among_those_of_many_others() {
+        let name = ResourceName::from_log("a");
+        let opened = EventKind::Opened { scope: ResourceScope::Resource(name.clone()), id: None };
+        let all = (1..=EVENTS_MAX as u64 + 25_000).map(|revision| match revision % 20_000 {
+            0 => about("a", revision),
+            7 => Event { kind: opened.clone(), ..event(revision) },
+            _ => about(&format!("other/{revision}"), revision),
+        });
+        let events = Events::new(Revision::ZERO);
+        events.add(&Vec::from_iter(all), None);
+
+        let found = events.history(&name, usize::MAX).await.into_iter().map(|event| event.revision.get());
+
+        assert_eq!(Vec::from_iter(found), [40_000, 40_007, 60_000, 60_007, 80_000, 80_007]);
+    }
+
     #[tokio::test]
     async fn a_watch_goes_on_from_a_revision_and_waits_for_more() {
         let events = Events::new(Revision::ZERO);
@@ -377,23 +433,6 @@ mod tests {
 
     #[test]
     fn a_scoped_watch_sleeps_through_more_events_than_are_kept_and_misses_none_of_its_own() {
-        let request = RequestKey::new(&Caller::Unproven(Owner::from_log("o")), &RequestId::from_log("r"));
-        let about = |name: &str, revision| {
-            let kind = EventKind::Resource {
-                resource: ResourceName::from_log(name),
-                owner: Owner::from_log("o"),
-                mode: LockMode::Exclusive,
-                change: ResourceChange::Queued,
-                span: None,
-                requester: Requester::Request {
-                    request: request.clone(),
-                    lease_id: LeaseId::from_bytes([0; 16]),
-                    address: None,
-                    session: None,
-                },
-            };
-            Event { kind, ..event(revision) }
-        };
         let events = Events::new(Revision::ZERO);
         let mut watch = events.watch(None).unwrap().of_scope(ResourceScope::Prefix("a/".into()));
         let (others, mut reminders, mut reminded) = (2 * EVENTS_MAX as u64, watch.reminders(), 0);
