@@ -202,13 +202,14 @@ fn read_files(args: &AuditArgs, directory: &Path, output: &Output) -> Result<Exi
                 if sieve.passes(line) {
                     records.extend(sought.read(line));
                 }
+                lines.skip_unsought(&sieve);
             }
             for record in records.iter().rev() {
                 show::record(record, output)?;
             }
         }
         None => {
-            for line in Forward::open(&places).through(sieve) {
+            for line in Forward::open(&places).through(sieve.clone()) {
                 if let Some(record) = sought.read(&line.map_err(failed)?) {
                     show::record(&record, output)?;
                 }
@@ -216,7 +217,7 @@ fn read_files(args: &AuditArgs, directory: &Path, output: &Output) -> Result<Exi
         }
     }
     if let Some(following) = &mut following {
-        following.run(|line| match sought.read(line) {
+        following.run(|line| match sieve.passes(line).then(|| sought.read(line)).flatten() {
             Some(record) => show::record(&record, output),
             None => Ok(()),
         })?;

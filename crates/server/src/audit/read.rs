@@ -4,7 +4,7 @@
 
 use super::files::AuditFile;
 use super::sieve::LineSieve;
-use memchr::memrchr;
+use memchr::{memchr_iter, memrchr};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _};
 use std::os::unix::fs::FileExt as _;
@@ -78,6 +78,8 @@ pub struct Backward {
     /// The line that was returned last.
     line: Vec<u8>,
     scanned: u64,
+    /// The value of `scanned` when the block was last sieved.
+    sieved: u64,
 }
 
 /// One line and its position.
@@ -102,11 +104,11 @@ impl Backward {
             files.push((file, bytes));
         }
         files.reverse();
-        Ok(Self { files, block: Vec::new(), line: Vec::new(), scanned: 0 })
+        Ok(Self { files, block: Vec::new(), line: Vec::new(), scanned: 0, sieved: 0 })
     }
 
     pub(super) fn open_file(file: File, bytes: u64) -> Self {
-        Self { files: vec![(file, bytes)], block: Vec::new(), line: Vec::new(), scanned: 0 }
+        Self { files: vec![(file, bytes)], block: Vec::new(), line: Vec::new(), scanned: 0, sieved: 0 }
     }
 
     /// How many bytes were read so far.
@@ -121,6 +123,17 @@ impl Backward {
     #[expect(clippy::should_implement_trait, reason = "an iterator can't lend its lines")]
     pub fn next(&mut self) -> io::Result<Option<&[u8]>> {
         Ok(self.next_with_begin()?.map(|placed| placed.line))
+    }
+
+    /// Skips the rest of the block that was read last, if no line of it passes. Its first whole line is left, so that a reader learns
+    /// how far it has come.
+    pub fn skip_unsought(&mut self, sieve: &LineSieve) {
+        if std::mem::replace(&mut self.sieved, self.scanned) != self.scanned
+            && !sieve.passes(&self.block)
+            && let Some(end) = memchr_iter(b'\n', &self.block).nth(1)
+        {
+            self.block.truncate(end + 1);
+        }
     }
 
     /// Like `next`, but also returns where the line begins in its file.

@@ -145,6 +145,9 @@ impl Search {
         // The last place that was passed. A record without a place of its own sorts before it.
         let mut passed = None;
         loop {
+            if passed.is_some() {
+                lines.skip_unsought(&sieve);
+            }
             let lines_scanned = lines.scanned();
             let Some(line) = lines.next()? else { break };
             if let Some(at) = at_of(line) {

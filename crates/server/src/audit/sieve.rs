@@ -9,7 +9,7 @@ use memchr::memrchr;
 use std::io::{self, BufRead};
 
 /// Texts of which each line that a filter selects has at least one. Without any, every line passes.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct LineSieve(Vec<Finder<'static>>);
 
 impl LineSieve {
@@ -62,7 +62,7 @@ impl LineSieve {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audit::{CURRENT, Forward, files_of};
+    use crate::audit::{Backward, CURRENT, Forward, files_of};
 
     #[test]
     fn a_sieve_loses_no_record_that_its_filter_selects() {
@@ -97,6 +97,13 @@ mod tests {
             assert_eq!(selected(&sifted), selected(&all), "{filter:?}");
             assert_eq!(sifted.last(), all.last());
             let sieve = LineSieve::of(&filter);
+            let (mut backward, mut newest_first) = (Backward::open(&files).unwrap(), Vec::new());
+            while let Some(line) = backward.next().unwrap() {
+                newest_first.push(line.to_vec());
+                backward.skip_unsought(&sieve);
+            }
+            assert!(filter.token.is_none() || newest_first.len() < all.len());
+            assert!(selected(&newest_first).into_iter().rev().eq(selected(&all)), "{filter:?}");
             assert!(all.iter().all(|line| sieve.passes(line) || filter.read(line).is_none()), "{filter:?}");
         }
     }
