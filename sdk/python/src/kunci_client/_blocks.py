@@ -133,7 +133,7 @@ class AsyncLockBlock(_Block[Awaitable[T]]):
 
 
 def refuse_bare_decorator(resource: object) -> None:
-    if inspect.isroutine(resource):
+    if type(resource) is not str and inspect.isroutine(resource):
         raise TypeError('the decorator needs the name of a resource: write @client.lock("name")')
 
 

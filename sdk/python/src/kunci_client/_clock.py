@@ -27,7 +27,8 @@ class FasterClock:
     def now(self) -> int:
         first_then, second_then, shown = self._base
         first, second = self._first(), self._second()
-        passed = max(first - first_then, second - second_then)
+        passed, other = first - first_then, second - second_then
+        passed = passed if passed > other else other
         # The clocks are set equal once a second, so that one's lag can't hide its later leap. A
         # pause between the two readings would count twice, so such a pair isn't kept.
         if passed >= SECOND and self._first() - first < MS:

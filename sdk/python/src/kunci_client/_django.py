@@ -98,6 +98,8 @@ class Transaction:
 def open_transactions() -> list[Transaction]:
     """Returns this thread's transactions that an `atomic` block is in, and that can commit."""
     handler = getattr(sys.modules.get("django.db"), "connections", None)
+    if handler is None:
+        return []
     # Unlike `connections.all()`, this loads neither the settings nor a database's driver.
     aliases = getattr(handler, "__dict__", {}).get("settings", ())
     found = (getattr(getattr(handler, "_connections", None), alias, None) for alias in aliases)

@@ -190,7 +190,7 @@ class Holding:
 
     def _end(self, end: End) -> None:
         # A deadline that has passed unnoticed is a loss, and not the holder's own end.
-        self._lease.look()
+        self._lease.ending()
         self._lease.end(end)
         if self._lease.report:
             self._lease.report(self._lease)

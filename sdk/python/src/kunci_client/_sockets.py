@@ -20,9 +20,12 @@ _SO_COOKIE = 57
 
 
 def _checked(name: str) -> Any:
+    # Windows has no `sendmsg`, and asyncio doesn't call it there.
+    method: Any = getattr(system_socket, name, None)
+
     def call(sock: "OwnSocket", *arguments: object) -> object:
         sock.check()
-        return getattr(system_socket, name)(sock, *arguments)
+        return method(sock, *arguments)
 
     return call
 

@@ -99,6 +99,8 @@ class Work:
 
 
 def _works_on(resources: Iterable[str]) -> list[Work]:
+    if not _works:
+        return []
     works = [each() for name in resources for each in list(_works.get(name, ()))]
     return [work for work in works if work and work._lease.engine.reactor is Reactor.current]
 

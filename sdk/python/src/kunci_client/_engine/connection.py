@@ -9,6 +9,7 @@ from .. import _wire as wire
 from .._credentials import explain
 from .._options import Settings
 from .call import Call, Fate, NoAnswer
+from .reactor import Reactor
 from .refusals import BEST_EFFORT, describe
 
 # How long an answer is waited for after the client has turned to another connection.
@@ -35,7 +36,9 @@ _TOKEN_REFUSED = (
 class Connection(asyncio.BufferedProtocol):
     """Carries the calls in its link's queue. `changed` is set when a public attribute changes."""
 
-    def __init__(self, settings: Settings, on_ended: Callable[[wire.Ended], None]) -> None:
+    def __init__(
+        self, settings: Settings, reactor: Reactor, on_ended: Callable[[wire.Ended], None]
+    ) -> None:
         self.changed = asyncio.Event()
         # The answer to the hello. After a refusal, the node refuses each request with its reason.
         self.greeting: wire.Welcome | wire.Refusal | None = None
@@ -46,7 +49,7 @@ class Connection(asyncio.BufferedProtocol):
         self.announcement: wire.Announcement | None = None
         # A ping wasn't answered in time, so the link replaces the connection.
         self.is_silent = False
-        self._loop = asyncio.get_running_loop()
+        self._loop, self._flushes = reactor.loop, reactor.flushes
         self._token, self._shown = settings.access_token, settings.access_token.current
         self._allows_best_effort = settings.best_effort
         self._refuses_acquires = False
@@ -75,10 +78,10 @@ class Connection(asyncio.BufferedProtocol):
         self.flush_soon()
 
     def flush_soon(self) -> None:
-        """Sends the queued calls after this turn of the loop, so that one write carries all."""
+        """Sends the queued calls before the loop polls next, so that one write carries all."""
         if self._queue and not self._is_flush_due:
             self._is_flush_due = True
-            self._loop.call_soon(self._flush)
+            self._flushes.append(self._flush)
 
     def withdraw(self, call: Call) -> None:
         if self._unanswered.pop(call.tag, None):

@@ -37,7 +37,7 @@ from .tries import Decision, Tries
 from .view import Identity
 
 # The loop's timers stand still in a suspend, so the clock is read this often while a lock is held.
-_TICK = 0.25
+_TICK = 250 * MS
 # The most reports of ended leases that are remembered. The next renewal shows the others.
 _EARLY_ENDS_MAX = 1_024
 # The most lease ids that `renounce` remembers.
@@ -63,6 +63,8 @@ class Keeper:
         self._early_ends: OrderedDict[int, tuple[int, str, Loss]] = OrderedDict()
         self._renounced: deque[str] = deque(maxlen=_RENOUNCED_MAX)
         self._timer: asyncio.TimerHandle | None = None
+        # When the timer rings, on the clock of leases.
+        self._rings_at = 0
         # The module's generator belongs to the program, which may have seeded it.
         self._random = random.Random()
 
@@ -299,10 +301,11 @@ class Keeper:
     def _set_timer(self) -> None:
         if (wake_at := self._renewer.wake_at()) is None:
             return
-        at = self._loop.time() + min(max(wake_at - self._clock(), 0) / SECOND, _TICK)
-        if self._timer is None or at < self._timer.when():
+        if self._timer is None or wake_at < self._rings_at:
             self.stop_timer()
-            self._timer = self._loop.call_at(at, self._tick_or_fail)
+            now = self._clock()
+            self._rings_at = min(wake_at, now + _TICK)
+            self._timer = self._loop.call_later((self._rings_at - now) / SECOND, self._tick_or_fail)
 
     def _tick_or_fail(self, renewed: Iterable[tuple[Call, wire.Renewed]] = ()) -> None:
         try:

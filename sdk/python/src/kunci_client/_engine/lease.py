@@ -83,22 +83,31 @@ class Lease:
 
     def look(self) -> tuple[State, int]:
         """Returns the state and the remaining time, by the clock."""
+        if (reading := self._read()) is None:
+            return State.LOST, 0
+        now, facts = reading
+        return facts.state_at(now), facts.remaining_at(now)
+
+    def _read(self) -> tuple[int, Facts] | None:
+        """Returns the time and the facts, or else sees to it that the lease has its end."""
         if self._ends:
-            return State.LOST, 0
-        if self.engine.reactor.is_inherited():
+            return None
+        reactor = self.engine.reactor
+        if reactor.is_inherited():
             self.end(End(Loss.FORKED))
-            return State.LOST, 0
-        if self.engine.reactor.failure:
+            return None
+        if reactor.failure:
             self.end(End(Loss.DEADLINE))
-            return State.LOST, 0
+            return None
         # With the clock read second, a pause in between would apply a new time to old facts.
         now = self.engine.clock()
         facts = self.facts
         if loss := facts.loss_at(now):
             # The engine may be about to publish a renewal, but a lost lock stays lost.
             self.end(End(loss))
-            self.engine.reactor.post(partial(self.keeper.lose, self, loss))
-        return facts.state_at(now), facts.remaining_at(now)
+            reactor.post(partial(self.keeper.lose, self, loss))
+            return None
+        return now, facts
 
     def look_again_in(self) -> float:
         """Returns the seconds until the deadline, for a wait that doesn't rely on the engine."""
@@ -111,7 +120,7 @@ class Lease:
         return None if self._ends[0] is GIVEN_BACK else self._ends[0].reason
 
     def ending(self) -> End | None:
-        self.look()
+        self._read()
         return self._ends[0] if self._ends else None
 
     def loss(self) -> Loss | None:

@@ -63,7 +63,7 @@ class Link:
         self.why_down = f"{address} isn't connected"
         self.is_before_first_lookup = True
         self._settings, self._view, self._loop = settings, view, reactor.loop
-        self._dialer = Dialer(reactor)
+        self._reactor, self._dialer = reactor, Dialer(reactor)
         self._queue: OrderedDict[int, Call] = OrderedDict()
         self._serving: Connection | None = None
         # The newest connection, also after its end, until a try to connect fails.
@@ -245,7 +245,7 @@ class Link:
             pause = _RETRY_AT_ONCE_EVERY
 
     async def _open_once(self) -> Connection:
-        connection = Connection(self._settings, self._view.on_ended)
+        connection = Connection(self._settings, self._reactor, self._view.on_ended)
         self._connections = [each for each in self._connections if each.why_closed is None]
         self._connections.append(connection)
         try:

@@ -14,7 +14,7 @@ import sys
 import threading
 import traceback
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sized
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
 from typing import Any, ClassVar, Protocol, TypeAlias
@@ -49,6 +49,7 @@ _WAIT_MAX = 1.0
 _CHECK_EVERY = 0.05
 # How long a failed reactor goes on with the releases and cancellations that are left.
 _WIND_DOWN_WITHIN = 10.0
+_IGNORING_OS_ERRORS = suppress(OSError)
 
 
 class _Running:
@@ -128,17 +129,22 @@ class Reactor:
         self._dismissed: list[threading.Thread] = []
         self._inbox: deque[Callable[[], object]] = deque()
         self._outbox: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
+        # The thread calls each of these once before it polls next. They set no timer below 1 s.
+        self.flushes: deque[Callable[[], None]] = deque()
         # An object for the wait that is under way, and that of the last wait that `post` has ended.
         self._wait: object = None
         self._ended_wait: object = None
         self._polled_at = self._checked_at = 0.0
-        self._selector = _Selector(self._select)
+        self._selector = SystemSelector()
+        # So the reactor acts before and after each wait of its loop.
+        self._selector.select = partial(self._select, self._selector.select)
         self.loop = _Loop(self._selector)
         self.loop.set_debug(False)
         # The loop has made the two sockets that wake it, and offers no way to choose them.
         inner: Any = self.loop
         self._wake_reader = inner._ssock = take_over(inner._ssock)
         self._wake_writer = inner._csock = take_over(inner._csock)
+        self._ready: Sized = inner._ready
         self.loop.add_reader(self._wake_reader.fileno(), self._read_wakeups)
         self._running = running()
         self._get_ident: Callable[[], int] = original(_thread, "get_ident")
@@ -208,7 +214,9 @@ class Reactor:
             return False
         self._inbox.append(order)
         if (wait := self._wait) is not None and wait is not self._ended_wait:
-            call_on(self.loop, _nothing)
+            # A full socket wakes the thread as well, and `check` notices a closed one.
+            with _IGNORING_OS_ERRORS:
+                self._wake_writer.send(b"\0")
             self._ended_wait = wait
         return not self.is_stopped
 
@@ -313,6 +321,10 @@ class Reactor:
         self._raise_if_failed()
         if timeout == 0 and own_time.monotonic() - self._polled_at < _POLL_EVERY:
             return []
+        while self.flushes:
+            self.flushes.popleft()()
+        # The loop has chosen the timeout before the flushes, which may have given it work.
+        timeout = 0 if self._ready else timeout
         self._wake_callers()
         # `post` appends and then reads `_wait`; this sets `_wait` and then reads the inbox. So one
         # of the two sees the other.
@@ -349,21 +361,7 @@ class Reactor:
 class _Loop(asyncio.SelectorEventLoop):
     """An event loop whose timers go on while a test has frozen the program's time."""
 
-    def time(self) -> float:
-        return own_time.monotonic()
-
-
-class _Selector(SystemSelector):  # type: ignore[misc]  # The base is chosen at the import.
-    """Lets the reactor act before and after each wait of its loop."""
-
-    def __init__(
-        self, around: Callable[[Callable[[float | None], _Events], float | None], _Events]
-    ) -> None:
-        super().__init__()
-        self._around = around
-
-    def select(self, timeout: float | None = None) -> _Events:
-        return self._around(super().select, timeout)
+    time = staticmethod(own_time.monotonic)
 
 
 def call_on(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
@@ -376,10 +374,6 @@ def resolve(*futures: asyncio.Future[None]) -> None:
     for future in futures:
         if not future.done():
             future.set_result(None)
-
-
-def _nothing() -> None:
-    pass
 
 
 # A child keeps its parent's reactor, because the finalizers of its tasks must not run here.

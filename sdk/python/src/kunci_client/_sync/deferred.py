@@ -67,9 +67,11 @@ def take_again(claim: Claim) -> "HeldLock | None":
         LockInDoubt: The transaction's lock is uncertain or lost.
         Refused: The request starts a job that can't run under the transaction's lock.
     """
+    if not (transactions := open_transactions()):
+        return None
     wanted = claim.wanted
     names = {wanted.resource, *wanted.also}
-    for release in _deferred_in(open_transactions()):
+    for release in _deferred_in(transactions):
         lock, end = release.lock, release.lock._lease.ending()
         held = lock._claim
         is_given_up = end is not None and end.is_by_holder
