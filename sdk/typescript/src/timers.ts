@@ -12,6 +12,8 @@ import { MessageChannel, type MessagePort } from "node:worker_threads";
 const DELAY_MS_MAX = 2 ** 31 - 1;
 /** A timer that is this late shows that the event loop was blocked. */
 const BLOCKED_MS = 250;
+/** The most unused alarms that are kept for later timers. */
+const SPARE_ALARMS_MAX = 256;
 
 const { uptime } = process;
 
@@ -25,22 +27,45 @@ export function soon(work: () => void): void {
   void Promise.resolve().then(work);
 }
 
-/** A timer of any length that doesn't keep the process alive. It is the idle timeout of a socket that never connects. */
+/** The idle timeout of a socket that never connects. A socket costs far more than its timeout, so timers reuse it. */
+class Alarm {
+  static readonly #spare: Alarm[] = [];
+  readonly #socket = new Socket().on("timeout", () => this.#ring?.());
+  #ring: (() => void) | undefined;
+
+  static set(ms: number, ring: () => void): Alarm {
+    const alarm = Alarm.#spare.pop() ?? new Alarm();
+    alarm.#ring = ring;
+    alarm.#socket.setTimeout(Math.min(Math.max(Math.ceil(ms), 1), DELAY_MS_MAX));
+    return alarm;
+  }
+
+  /** Nobody may use the alarm after this. */
+  free(): void {
+    this.#ring = undefined;
+    this.#socket.setTimeout(0);
+    if (Alarm.#spare.length < SPARE_ALARMS_MAX) Alarm.#spare.push(this);
+  }
+}
+
+/** A timer of any length that doesn't keep the process alive. */
 export class Timer {
-  readonly #socket = new Socket();
+  #alarm: Alarm | undefined;
 
   constructor(ms: number, ring: () => void) {
     this.#start(ms, ring);
   }
 
   clear(): void {
-    this.#socket.setTimeout(0);
+    this.#alarm?.free();
+    this.#alarm = undefined;
   }
 
   #start(ms: number, ring: () => void): void {
     const endsAt = steadyNow() + ms;
-    // Node's timers count whole milliseconds, so one may ring a little early.
-    this.#socket.setTimeout(Math.min(Math.max(Math.ceil(ms), 1), DELAY_MS_MAX), () => {
+    this.#alarm = Alarm.set(ms, () => {
+      this.clear();
+      // Node's timers count whole milliseconds, so one may ring a little early.
       const leftMs = endsAt - steadyNow();
       if (leftMs > 0) this.#start(leftMs, ring);
       else ring();

@@ -83,8 +83,7 @@ export class Acquisition {
 
   /** Asks under a new request id. Returns the lease or the server's refusal, and throws if there is neither. */
   async #askAnew(wait: Wait): Promise<KeptLease | KunciError> {
-    const { timing, requestId = randomRequestId(), ...terms } = this.#spec;
-    const request = { ...terms, op: "A", requestId, ttlMs: timing.ttlMs, wait } as const;
+    const request = requestOf(this.#spec, wait);
     if (request.also) checkLength(request);
     try {
       return await this.#askThroughOutages(request);
@@ -288,6 +287,25 @@ export class Acquisition {
       round.end();
     }
   }
+}
+
+/** The fields are copied by name, because a rest pattern and a spread would be a tenth of an acquire's cost. */
+function requestOf(spec: LockSpec, wait: Wait): AcquireRequest {
+  const { resource, owner, requestId = randomRequestId(), timing, lockDelayMs, metadata, mode, also, any, job } = spec;
+  return {
+    op: "A",
+    resource,
+    owner,
+    requestId,
+    ttlMs: timing.ttlMs,
+    wait,
+    lockDelayMs,
+    metadata,
+    mode,
+    also,
+    any,
+    job,
+  };
 }
 
 /** Returns whether the server asks for the same request again later, as at a limit on the rate. */

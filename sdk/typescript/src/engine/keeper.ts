@@ -92,7 +92,7 @@ export class Keeper {
     this.#timer?.clear();
     this.#ringsAt = Infinity;
     const { renew, changed } = this.#renewer.due(this.links.clock.now());
-    for (const key of renew) void this.renewals.add(this.#renew(key));
+    if (renew.length > 0) void this.renewals.add(Promise.all(renew.map((key) => this.#renew(key))));
     for (const [key, facts] of changed) this.#publish(key, facts);
     this.#setTimer();
   }
@@ -107,7 +107,8 @@ export class Keeper {
     if (!kept || kept.endIfIdle?.()) return;
     const round = this.#rounds.get(key) ?? this.#newRound(kept);
     round.beginAnew();
-    const renewal = await kept.read(await round.attempt());
+    const reading = kept.read(await round.attempt());
+    const renewal = "type" in reading ? reading : await reading;
     this.#publish(key, this.#renewer.told(key, renewal, this.links.clock.now()));
   }
 
@@ -147,7 +148,10 @@ export class Keeper {
 export function renewalOf(attempt: Attempt, connections: number): Renewal {
   if (attempt.type !== "decided") return { type: attempt.type === "passing" ? "refused" : "no_answer", connections };
   const { outcome, sentAt } = attempt;
-  if (outcome.type === "renewed") return { ...outcome, sentAt };
+  if (outcome.type === "renewed") {
+    const { type, remainingMs, isFinal, queueLength } = outcome;
+    return { type, sentAt, remainingMs, isFinal, queueLength };
+  }
   const how = outcome.type === "refused" ? endingOf(outcome) : undefined;
   return how ? { type: "ended", how } : { type: "refused", connections };
 }

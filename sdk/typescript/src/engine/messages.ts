@@ -5,6 +5,7 @@ import type { Loss } from "../lease/state.js";
 import type { GrantNames } from "../wire/answer.js";
 import type { Recipient } from "../wire/request.js";
 import type { LeaseNames, LockSpec, Settings } from "./engine.js";
+import type { Place } from "./shared-facts.js";
 
 export interface WorkerData {
   readonly clockLead: BigInt64Array;
@@ -58,8 +59,8 @@ export type ToClient =
 /** The value of the reply to an acquire or an adoption. */
 export interface SharedLease {
   readonly names: LeaseNames;
-  readonly memory: SharedArrayBuffer;
-  readonly sessionMemory: SharedArrayBuffer | undefined;
+  readonly place: Place;
+  readonly sessionPlace: Place | undefined;
 }
 
 /** A message keeps neither the class of an error nor its own fields. */

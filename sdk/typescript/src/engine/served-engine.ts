@@ -1,10 +1,11 @@
 // One client's engine on the worker thread: it executes the orders of the main thread, and shares the leases' facts.
 
 import { Cancellation } from "../cancellation.js";
-import { systemClock } from "../clock.js";
+import { type Clock, systemClock } from "../clock.js";
 import { closed, KunciError } from "../errors.js";
+import { type LeaseFacts, stateAt } from "../lease/state.js";
 import { TestClock } from "../testing/test-clock.js";
-import type { KeptLease, SessionFacts } from "./engine.js";
+import type { KeptLease, SessionFacts, Settings } from "./engine.js";
 import { LoopEngine } from "./loop-engine.js";
 import {
   type Opening,
@@ -15,12 +16,13 @@ import {
   type ToClient,
   type ToWorker,
 } from "./messages.js";
-import { SharedFacts } from "./shared-facts.js";
+import { type Place, SharedFacts } from "./shared-facts.js";
 
-const sessionMemories = new WeakMap<SessionFacts, SharedArrayBuffer>();
+const sessionPlaces = new WeakMap<SessionFacts, Place>();
 
 export class ServedEngine {
-  readonly #opening: Opening;
+  readonly #settings: Settings;
+  readonly #clock: Clock;
   readonly #post: (message: ToClient) => void;
   readonly #running = new Map<number, Cancellation>();
   /** Changes gather here while the main thread hasn't seen the last ones, so a blocked one gets one message. */
@@ -28,8 +30,9 @@ export class ServedEngine {
   #areChangesSeen = true;
   #engine: LoopEngine | undefined;
 
-  constructor(opening: Opening, post: (message: ToClient) => void) {
-    this.#opening = opening;
+  constructor({ settings, testClock }: Opening, post: (message: ToClient) => void) {
+    this.#settings = settings;
+    this.#clock = testClock ? TestClock.over(testClock) : systemClock;
     this.#post = post;
   }
 
@@ -69,9 +72,8 @@ export class ServedEngine {
   }
 
   #carryOut(order: Order, cancellation: Cancellation): Promise<unknown> {
-    const { settings, testClock } = this.#opening;
     // The first order makes the engine, so that a file which can't be read is the error of that order.
-    this.#engine ??= new LoopEngine(settings, testClock ? TestClock.over(testClock) : systemClock);
+    this.#engine ??= new LoopEngine(this.#settings, this.#clock);
     const engine = this.#engine;
     switch (order.type) {
       case "acquire":
@@ -94,12 +96,17 @@ export class ServedEngine {
   #share(lease: KeptLease): SharedLease {
     const shared = new SharedFacts();
     shared.write(lease);
+    let shown = lease.follows ? undefined : lease.facts;
     lease.onChange = () => {
+      const before = shown;
       shared.write(lease);
+      shown = lease.follows ? undefined : lease.facts;
+      // The clock is read after the write, because the holder may have seen the old facts until then.
+      if (before && shown && looksAlike(before, shown, this.#clock.now())) return;
       this.#changedKeys.add(lease.names.key);
       this.#postChanges();
     };
-    return { names: lease.names, memory: shared.memory, sessionMemory: lease.follows && shareSession(lease.follows) };
+    return { names: lease.names, place: shared.place, sessionPlace: lease.follows && shareSession(lease.follows) };
   }
 
   #postChanges(): void {
@@ -108,6 +115,13 @@ export class ServedEngine {
     this.#changedKeys.clear();
     this.#areChangesSeen = false;
   }
+}
+
+/** Returns whether nobody can be waiting for this change, as after a renewal in good time. */
+function looksAlike(before: LeaseFacts, after: LeaseFacts, now: number): boolean {
+  // The shared times are rounded down, so the holder sees a change up to 1 ms earlier.
+  const isHeld = (facts: LeaseFacts) => stateAt(facts, now + 1) === "held";
+  return before.isFinal === after.isFinal && isHeld(before) && isHeld(after);
 }
 
 async function shareResult(work: Promise<void>, result: Int32Array): Promise<void> {
@@ -123,12 +137,12 @@ async function shareResult(work: Promise<void>, result: Int32Array): Promise<voi
 }
 
 /** All leases of a session read the same memory, so a keep is one write. */
-function shareSession(session: SessionFacts): SharedArrayBuffer {
-  const known = sessionMemories.get(session);
+function shareSession(session: SessionFacts): Place {
+  const known = sessionPlaces.get(session);
   if (known) return known;
   const shared = new SharedFacts();
   session.onChange = () => shared.write({ facts: session.facts, queueLength: 0 });
   session.onChange();
-  sessionMemories.set(session, shared.memory);
-  return shared.memory;
+  sessionPlaces.set(session, shared.place);
+  return shared.place;
 }

@@ -35,12 +35,39 @@ const STUCK_AFTER_MS = 5_000;
 /** The reply to an order, or why none will come. */
 type Reply = { readonly value: unknown } | { readonly error: PackedError };
 
+/** A lease that the worker thread keeps. */
+class RemoteLease implements KeptLease {
+  readonly names: LeaseNames;
+  /** It rings at the deadline. */
+  timer: Timer | undefined;
+  onChange?: () => void;
+  readonly #shared: SharedFacts;
+  readonly #session: SharedFacts | undefined;
+  readonly #isGone: () => boolean;
+
+  constructor({ names, place, sessionPlace }: SharedLease, isGone: () => boolean) {
+    this.names = names;
+    this.#shared = new SharedFacts(place);
+    this.#session = sessionPlace && new SharedFacts(sessionPlace);
+    this.#isGone = isGone;
+  }
+
+  get queueLength(): number {
+    return this.#shared.queueLength;
+  }
+
+  get facts(): LeaseFacts {
+    const facts = this.#shared.read(this.#session);
+    return this.#isGone() && !facts.lost ? { ...facts, lost: "client_gone" } : facts;
+  }
+}
+
 export class WorkerEngine implements Engine {
   readonly #thread = Thread.shared();
   readonly #client: number;
   readonly #replies = new Map<number, (reply: Reply) => void>();
-  readonly #leases = new Map<number, KeptLease>();
-  readonly #deadlineTimers = new Map<number, Timer>();
+  readonly #leases = new Map<number, RemoteLease>();
+  readonly #isGone = (): boolean => this.#whyGone !== undefined;
   readonly #clock: Clock;
   readonly #background = new Tasks();
   #lastId = 0;
@@ -139,35 +166,21 @@ export class WorkerEngine implements Engine {
     }
   }
 
-  #keep({ names, memory, sessionMemory }: SharedLease): KeptLease {
-    const shared = new SharedFacts(memory);
-    const session = sessionMemory && new SharedFacts(sessionMemory);
-    const isGone = () => this.#whyGone !== undefined;
-    const lease = {
-      names,
-      get queueLength(): number {
-        return shared.queueLength;
-      },
-      get facts(): LeaseFacts {
-        const facts = shared.read(session);
-        return isGone() && !facts.lost ? { ...facts, lost: "client_gone" } : facts;
-      },
-    };
-    this.#leases.set(names.key, lease);
+  #keep(shared: SharedLease): KeptLease {
+    const lease = new RemoteLease(shared, this.#isGone);
+    this.#leases.set(lease.names.key, lease);
     this.#watchDeadline(lease);
     return lease;
   }
 
   /** A thread that is stuck in a system call reports neither a deadline nor its own exit. */
-  #watchDeadline(lease: KeptLease): void {
+  #watchDeadline(lease: RemoteLease): void {
     const remainingMs = () => remainingAt(lease.facts, this.#clock.now());
-    const timer = new Timer(remainingMs(), () => (remainingMs() > 0 ? this.#watchDeadline(lease) : lease.onChange?.()));
-    this.#deadlineTimers.set(lease.names.key, timer);
+    lease.timer = new Timer(remainingMs(), () => (remainingMs() > 0 ? this.#watchDeadline(lease) : lease.onChange?.()));
   }
 
   #remove(key: number): void {
-    this.#deadlineTimers.get(key)?.clear();
-    this.#deadlineTimers.delete(key);
+    this.#leases.get(key)?.timer?.clear();
     this.#leases.delete(key);
   }
 

@@ -112,7 +112,10 @@ export class Lease {
     const doubtAt = Math.max(this.facts.doubtAt, Math.min(term.sentAt + this.timing.doubtAfterMs, deadline));
     // An answer that doesn't move the deadline may be older than the final one, so it shows no raised limit.
     const isFinal = term.isFinal || (this.facts.isFinal && deadline === this.facts.deadline);
-    this.#note({ deadline, doubtAt, isFailing: false, isAtLimit: false, isFinal });
+    const facts = { deadline, doubtAt, isFailing: false, isFinal, isAtLimit: false, lost: this.facts.lost };
+    // Nearly every renewal moves the deadline, which spares it the comparison of all facts.
+    if (deadline === this.facts.deadline) this.#note(facts);
+    else this.facts = facts;
     // After a late answer, the next renewal may be due at once, but never earlier than planned.
     this.renewAt = Math.max(this.renewAt, term.sentAt + this.#renewEveryMs);
     this.#failuresInARow = 0;

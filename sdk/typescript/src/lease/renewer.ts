@@ -52,7 +52,7 @@ export class Renewer {
     const ready = this.#ready(now);
     for (const lease of ready) {
       this.#underWay.add(lease.key);
-      this.#plan(lease);
+      this.#renewals.delete(lease);
     }
     return { renew: ready.map((lease) => lease.key), changed };
   }
@@ -115,7 +115,6 @@ export class Renewer {
 
   #plan(lease: Lease): void {
     this.#turns.set(lease, lease.turnsAt);
-    if (this.#underWay.has(lease.key)) this.#renewals.delete(lease);
-    else this.#renewals.set(lease, lease.renewAt);
+    if (!this.#underWay.has(lease.key)) this.#renewals.set(lease, lease.renewAt);
   }
 }

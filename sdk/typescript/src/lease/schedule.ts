@@ -2,35 +2,36 @@
 
 interface Entry<T> {
   readonly item: T;
-  readonly at: number;
   index: number;
 }
 
 export class Schedule<T> {
   readonly #heap: Entry<T>[] = [];
+  /** The time of each place in the heap. Side by side, they are compared without a visit to their entries. */
+  readonly #times: number[] = [];
   readonly #entries = new Map<T, Entry<T>>();
 
   /** The earliest time; `Infinity` without items. */
   get firstAt(): number {
-    return this.#heap[0]?.at ?? Infinity;
+    return this.#timeAt(0);
   }
 
   set(item: T, at: number): void {
-    this.delete(item);
-    const entry = { item, at, index: this.#heap.length };
-    this.#heap.push(entry);
-    this.#entries.set(item, entry);
-    this.#restoreOrder(entry);
+    let entry = this.#entries.get(item);
+    if (!entry) {
+      entry = { item, index: this.#heap.length };
+      this.#entries.set(item, entry);
+    }
+    this.#settle(entry, entry.index, at);
   }
 
   delete(item: T): void {
     const entry = this.#entries.get(item);
-    const last = this.#heap.at(-1);
-    if (!entry || !last) return;
+    if (!entry) return;
     this.#entries.delete(item);
-    this.#swap(entry, last);
-    this.#heap.pop();
-    if (last !== entry) this.#restoreOrder(last);
+    const last = this.#heap.pop();
+    const at = this.#times.pop() ?? Infinity;
+    if (last && last !== entry) this.#settle(last, entry.index, at);
   }
 
   /** Returns the items whose time is `limit` or earlier, in no order. */
@@ -38,7 +39,7 @@ export class Schedule<T> {
     const items: T[] = [];
     const visit = (index: number): void => {
       const entry = this.#heap[index];
-      if (!entry || entry.at > limit) return;
+      if (!entry || this.#timeAt(index) > limit) return;
       items.push(entry.item);
       visit(2 * index + 1);
       visit(2 * index + 2);
@@ -47,21 +48,29 @@ export class Schedule<T> {
     return items;
   }
 
-  #restoreOrder(entry: Entry<T>): void {
-    for (;;) {
-      const parent = entry.index > 0 ? this.#heap[(entry.index - 1) >> 1] : undefined;
-      const left = this.#heap[2 * entry.index + 1];
-      const right = this.#heap[2 * entry.index + 2];
-      const child = left && right && right.at < left.at ? right : left;
-      if (parent && entry.at < parent.at) this.#swap(entry, parent);
-      else if (child && child.at < entry.at) this.#swap(entry, child);
-      else return;
-    }
+  #timeAt(index: number): number {
+    return index < this.#times.length ? (this.#times[index] as number) : Infinity;
   }
 
-  #swap(one: Entry<T>, other: Entry<T>): void {
-    [one.index, other.index] = [other.index, one.index];
-    this.#heap[one.index] = one;
-    this.#heap[other.index] = other;
+  /** Moves the free place at `start` up or down to where `at` belongs, and puts the entry there. */
+  #settle(entry: Entry<T>, start: number, at: number): void {
+    let free = start;
+    for (;;) {
+      const parent = (free - 1) >> 1;
+      const left = 2 * free + 1;
+      const child = this.#timeAt(left + 1) < this.#timeAt(left) ? left + 1 : left;
+      const goesUp = free > 0 && at < this.#timeAt(parent);
+      if (!goesUp && at <= this.#timeAt(child)) break;
+      const next = goesUp ? parent : child;
+      this.#put(this.#heap[next] as Entry<T>, free, this.#timeAt(next));
+      free = next;
+    }
+    this.#put(entry, free, at);
+  }
+
+  #put(entry: Entry<T>, index: number, at: number): void {
+    entry.index = index;
+    this.#heap[index] = entry;
+    this.#times[index] = at;
   }
 }

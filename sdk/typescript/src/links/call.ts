@@ -1,8 +1,8 @@
 // One request on one connection, from the queue to its answer.
 
-import type { TimeLimit } from "../timers.js";
 import type { Outcome } from "../wire/answer.js";
 import type { LeaderRequest } from "../wire/request.js";
+import type { AnswerLimit } from "./answer-limit.js";
 
 /** What a caller hears. After `late` it should ask another node, and may still hear one of the others. */
 export type CallEvent =
@@ -13,7 +13,7 @@ export class Call {
   readonly request: LeaderRequest;
   /** Whether another node was announced as the leader before an answer came. */
   isOvertaken = false;
-  limit: TimeLimit | undefined;
+  limit: AnswerLimit | undefined;
   /** Takes the call out of the queue or the connection that has it now. */
   remove: (() => void) | undefined;
   #listener: ((event: CallEvent) => void) | undefined;
@@ -32,7 +32,7 @@ export class Call {
   late(why: string): void {
     if (this.#isLate) return;
     this.#isLate = true;
-    this.limit?.clear();
+    this.#leaveLimit();
     this.#listener?.({ type: "late", why });
   }
 
@@ -45,8 +45,13 @@ export class Call {
   /** The caller hears nothing more, and a request that wasn't sent yet won't be sent. */
   withdraw(): void {
     this.#listener = undefined;
-    this.limit?.clear();
+    this.#leaveLimit();
     this.remove?.();
     this.remove = undefined;
+  }
+
+  #leaveLimit(): void {
+    this.limit?.leave();
+    this.limit = undefined;
   }
 }

@@ -3,10 +3,11 @@
 import type { Socket } from "node:net";
 import { Cancellation } from "../cancellation.js";
 import { messageOf } from "../errors.js";
-import { soon, steadyNow, TimeLimit, Timer } from "../timers.js";
+import { soon, steadyNow, Timer } from "../timers.js";
 import type { Announcement, LeaseEnded, Welcome } from "../wire/answer.js";
 import { BEST_EFFORT } from "../wire/refusal.js";
 import type { AccessToken } from "./access-token.js";
+import { AnswerLimit } from "./answer-limit.js";
 import type { Call } from "./call.js";
 import type { ClusterView } from "./cluster-view.js";
 import { Connection, type ConnectionEvents } from "./connection.js";
@@ -79,6 +80,8 @@ export class Link {
   #earlyMembers: Parameters<ConnectionEvents["members"]> | undefined;
   #notBefore = 0;
   #retry: Timer | undefined;
+  /** The limits of this turn's calls, by their lengths. They start with the flush. */
+  readonly #newLimits = new Map<number, AnswerLimit>();
   #isFlushPlanned = false;
 
   constructor(address: Address, context: LinkContext) {
@@ -142,11 +145,12 @@ export class Link {
     queue.add(call);
     call.remove = () => queue.delete(call);
     if (withinMs < Infinity) {
-      const sentAt = steadyNow();
-      call.limit = new TimeLimit(withinMs, () => {
-        this.#current?.doubt(sentAt);
-        call.late(`no answer from ${this.address.text} within ${Math.round(withinMs)} ms`);
-      });
+      let limit = this.#newLimits.get(withinMs);
+      if (!limit) {
+        limit = new AnswerLimit();
+        this.#newLimits.set(withinMs, limit);
+      }
+      limit.add(call);
     }
     this.#planFlush();
   }
@@ -169,8 +173,19 @@ export class Link {
     this.#isFlushPlanned = true;
     soon(() => {
       this.#isFlushPlanned = false;
+      this.#startLimits();
       if (this.#hasCalls) this.#flush();
     });
+  }
+
+  #startLimits(): void {
+    for (const [withinMs, limit] of this.#newLimits) {
+      limit.start(withinMs, (call, sentAt) => {
+        this.#current?.doubt(sentAt);
+        call.late(`no answer from ${this.address.text} within ${Math.round(withinMs)} ms`);
+      });
+    }
+    this.#newLimits.clear();
   }
 
   get #hasCalls(): boolean {
