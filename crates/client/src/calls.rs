@@ -359,6 +359,10 @@ impl Calls {
     /// [`Refused`](crate::ErrorKind::Refused) with the server's code if it refuses or no server can send a backup,
     /// and [`Unreachable`](crate::ErrorKind::Unreachable) if no server can be reached.
     pub async fn backup(&self) -> Result<BackupStream, Error> {
+        if self.context().servers.len() > 1 {
+            // Any call finds out which cluster the addresses stand for.
+            self.live().await?;
+        }
         let call = HttpCall::get("/backup").in_cell(self.cell.clone());
         self.context().runtime.inside(BackupStream::begin(self.context(), call)).await
     }

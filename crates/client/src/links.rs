@@ -25,12 +25,12 @@ use crate::lease::state::LeaseEnded;
 use crate::network::call_error::CallError;
 use crate::network::connector::NodeConnector;
 use crate::network::http::{HttpServer, first_alive};
-use crate::protocol::request::Request;
 use crate::protocol::response::Decision;
 use crate::protocol::wire::Transient;
 use choice::{Candidate, Health, LinkId, choose};
 use cluster_view::ClusterView;
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use given::GivenAddresses;
 use kunci_api::wire::Applied;
 use kunci_process::Moment;
 use link::Link;
@@ -71,8 +71,6 @@ struct LinksState {
     started: Once,
     /// Set once the first HTTP call has looked for a server that answers.
     probed: OnceCell<()>,
-    /// Set once the first acquire over HTTP has found that the servers belong to one cluster.
-    compared: OnceCell<()>,
     turn: AtomicUsize,
     /// Why renewals fail, until one is decided.
     renewal_failure: Mutex<Option<String>>,
@@ -167,7 +165,10 @@ impl Links {
         Self::new(Peers::Http(distinct), view, self.0.clock.clone())
     }
 
-    fn new(peers: Peers, cluster_view: ClusterView, clock: LeaseClock) -> Self {
+    fn new(peers: Peers, mut cluster_view: ClusterView, clock: LeaseClock) -> Self {
+        if let Peers::Http(servers) = &peers {
+            cluster_view.given = GivenAddresses::new(servers.iter().map(|server| server.url().to_string()));
+        }
         let stop = CancellationToken::new();
         Self(Arc::new(LinksState {
             clock,
@@ -177,7 +178,6 @@ impl Links {
             next_id: AtomicU32::new(0),
             started: Once::new(),
             probed: OnceCell::new(),
-            compared: OnceCell::new(),
             turn: AtomicUsize::new(0),
             renewal_failure: Mutex::default(),
             _stops: stop.clone().drop_guard(),
@@ -328,16 +328,6 @@ impl LinksState {
             links.iter().take(silent).for_each(|link| link.pass_over());
         };
         Box::pin(self.probed.get_or_init(probe)).await;
-    }
-
-    /// HTTP has no welcome that names the cluster, so the first acquire asks every server for it.
-    async fn compare_servers(&self, request: &Request) -> Result<(), String> {
-        match &self.peers {
-            Peers::Http(servers) if servers.len() > 1 && request.needs_quorum() => {
-                Box::pin(self.compared.get_or_try_init(|| over_http::compare(servers))).await.copied()
-            }
-            Peers::Http(_) | Peers::Lines(..) => Ok(()),
-        }
     }
 
     fn pick(&self, tried: &[LinkId]) -> Option<Arc<Link>> {

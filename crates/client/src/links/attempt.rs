@@ -11,7 +11,6 @@ use crate::protocol::request::Request;
 use crate::protocol::response::{Answered, Decision};
 use crate::protocol::wire::Transient;
 use futures::future::BoxFuture;
-use kunci_api::wire::{Code, Problem};
 use kunci_process::Moment;
 use std::time::Duration;
 
@@ -47,10 +46,6 @@ impl Links {
         within: Option<Duration>,
         round: &mut Round,
     ) -> AttemptOutcome {
-        if let Err(why) = self.0.compare_servers(request).await {
-            let refusal = Decision::Refused(Problem::new(Code::OtherCluster, why).into());
-            return AttemptOutcome::Decided(refusal, self.0.clock.now());
-        }
         let Round { tried, late, refused } = round;
         let mut trying = std::pin::pin!(async {
             self.0.pass_over_silent_servers().await;

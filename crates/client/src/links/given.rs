@@ -11,7 +11,7 @@ use tokio::sync::{Notify, watch};
 /// How the reason for a refused connection begins.
 pub(crate) const TWO_CLUSTERS: &str = "the endpoints belong to two clusters";
 /// How long an answer waits for those of the other addresses. An address that is silent for longer isn't compared.
-pub(super) const COMPARED_WITHIN: Duration = Duration::from_millis(500);
+const COMPARED_WITHIN: Duration = Duration::from_millis(500);
 
 /// The cluster that a node has named.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +49,10 @@ impl GivenAddresses {
     pub(super) fn new(addresses: impl IntoIterator<Item = impl Into<String>>) -> Self {
         let unknown = addresses.into_iter().map(|address| (address.into(), Reached::Unknown));
         Self { reached: watch::Sender::new(unknown.collect()), comparing: Notify::new() }
+    }
+
+    pub(super) fn are_several(&self) -> bool {
+        self.reached.borrow().len() > 1
     }
 
     /// Does nothing for an address that wasn't given.

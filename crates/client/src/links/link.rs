@@ -60,7 +60,7 @@ impl Link {
         let (orders, to_send) = mpsc::channel(ORDERS_MAX);
         let (address, status) = (server.url(), Arc::new(LinkStatus::new(Source::Named)));
         let connects = Some(server.connects.clone());
-        let task = HttpLinkTask { server, cluster_view, status: status.clone() };
+        let task = HttpLinkTask { server, cluster_view, status: status.clone(), is_confirmed: false.into() };
         kunci_process::spawn(async move { stop.run_until_cancelled(task.run(to_send)).await });
         Self { id, address, orders, status, connects }
     }

@@ -4,15 +4,17 @@
 
 use super::choice::Health;
 use super::cluster_view::ClusterView;
-use super::given::{COMPARED_WITHIN, GivenAddresses, NamedCluster, Reached};
+use super::given::{NamedCluster, Reached};
 use super::link_request::{LinkOutcome, LinkRequest};
 use super::link_status::LinkStatus;
+use crate::network::call_error::CallError;
 use crate::network::http::HttpServer;
+use crate::protocol::request::Request;
 use crate::protocol::response::Answered;
-use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use kunci_process::{sleep, timeout};
+use kunci_process::sleep;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -23,6 +25,8 @@ pub(super) struct HttpLinkTask {
     pub(super) server: HttpServer,
     pub(super) cluster_view: Arc<ClusterView>,
     pub(super) status: Arc<LinkStatus>,
+    /// Whether the server's cluster has been compared with those of the other servers since its last failure.
+    pub(super) is_confirmed: AtomicBool,
 }
 
 impl HttpLinkTask {
@@ -32,9 +36,11 @@ impl HttpLinkTask {
         self.status.set(Health::Up);
         let mut changes = self.status.turns.subscribe();
         let mut under_way = FuturesUnordered::new();
+        let mut answering = std::pin::pin!(self.answer_comparisons());
         loop {
             tokio::select! {
                 biased;
+                () = &mut answering => {}
                 Some(()) = under_way.next() => {}
                 order = orders.recv() => match order {
                     Some(order) => under_way.push(self.carry(order)),
@@ -50,6 +56,44 @@ impl HttpLinkTask {
         }
     }
 
+    /// Finds out the server's cluster whenever another link waits for that. It never returns.
+    async fn answer_comparisons(&self) {
+        loop {
+            self.cluster_view.given.awaited(&self.server.url()).await;
+            drop(self.identify().await);
+        }
+    }
+
+    /// HTTP has no welcome, so a call without effect shows the server's cluster.
+    async fn identify(&self) -> Result<Option<NamedCluster>, CallError> {
+        // A response doesn't name its federation, so all cells count as related.
+        let named = self.server.cluster().await.map(|cluster| {
+            cluster
+                .map(|cluster| NamedCluster { id: cluster.id, federation: cluster.is_cell.then(String::new) })
+        });
+        let cluster = named.as_ref().ok().cloned().flatten();
+        self.cluster_view
+            .given
+            .record(&self.server.url(), cluster.map_or(Reached::NoCluster, Reached::Cluster));
+        named
+    }
+
+    /// Keeps a request from a server whose cluster the client mustn't take.
+    async fn confirm_cluster(&self, request: &Request) -> Result<(), CallError> {
+        let given = &self.cluster_view.given;
+        if self.is_confirmed.load(Ordering::Relaxed) || !given.are_several() || request.is_for_diagnosis() {
+            return Ok(());
+        }
+        if let Some(cluster) = Box::pin(self.identify()).await? {
+            given
+                .confirm(&self.server.url(), &cluster)
+                .await
+                .map_err(|why| CallError::NotSent(why.into()))?;
+            self.is_confirmed.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
     async fn is_alive_after_a_pause(&self) -> bool {
         sleep(RETRY_EVERY).await;
         self.server.is_alive().await
@@ -57,11 +101,18 @@ impl HttpLinkTask {
 
     async fn carry(&self, order: LinkRequest) {
         let LinkRequest { request, mut reply, .. } = order;
+        let asked = async {
+            self.confirm_cluster(&request).await?;
+            self.server.ask(&request).await.inspect_err(|_| {
+                self.is_confirmed.store(false, Ordering::Relaxed);
+                self.cluster_view.given.record(&self.server.url(), Reached::Unknown);
+            })
+        };
         let answered = tokio::select! {
             biased;
             // The caller has gone, so the call is dropped. The server skips a queued acquire whose call has closed.
             () = reply.closed() => return,
-            answered = self.server.ask(&request) => answered,
+            answered = asked => answered,
         };
         let outcome = match answered {
             Ok((decision, cluster)) => {
@@ -83,23 +134,6 @@ impl HttpLinkTask {
     }
 }
 
-/// Checks that the servers belong to one cluster. Any of them may get a call, so a majority isn't enough.
-pub(super) async fn compare(servers: &[HttpServer]) -> Result<(), String> {
-    let given = GivenAddresses::new(servers.iter().map(|server| server.url().to_string()));
-    let ask = async |server: &HttpServer| {
-        let answered = timeout(COMPARED_WITHIN, server.cluster()).await.ok().flatten();
-        // A response doesn't name its federation, so all cells count as related.
-        let cluster = answered
-            .map(|cluster| NamedCluster { id: cluster.id, federation: cluster.is_cell.then(String::new) });
-        given.record(&server.url(), cluster.clone().map_or(Reached::NoCluster, Reached::Cluster));
-        cluster.map(|cluster| (server.url(), cluster))
-    };
-    for (url, cluster) in join_all(servers.iter().map(ask)).await.into_iter().flatten() {
-        given.confirm(&url, &cluster).await?;
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::choice::LinkId;
@@ -107,7 +141,6 @@ mod tests {
     use super::*;
     use crate::network::access_secret::AccessSecret;
     use crate::network::connector::NodeConnector;
-    use crate::protocol::request::Request;
     use crate::protocol::response::Decision;
     use futures::future::BoxFuture;
     use kunci_api::wire::{Proof, Renewed, parse_lease_id};

@@ -46,6 +46,7 @@ const ALIVE_WITHIN: Duration = Duration::from_secs(4);
 const BODY_BYTES_MAX: usize = 64 << 20;
 /// How long the first acquire waits before it asks whether the server is a node at all.
 const IDENTIFY_AFTER: Duration = Duration::from_millis(50);
+const SAYS_NOTHING: &str = "the server accepts and says nothing";
 /// The header with the id of the cluster that answered.
 const CLUSTER_HEADER: &str = "kunci-cluster";
 
@@ -170,17 +171,18 @@ impl HttpServer {
         }
     }
 
-    /// The server's cluster; `None` if it has none, or can't be reached.
-    pub(crate) async fn cluster(&self) -> Option<AnsweringCluster> {
-        AnsweringCluster::of(&self.exchange(&HttpCall::get("/livez"), None).await.ok()?)
+    /// The server's cluster; `None` if it has none.
+    pub(crate) async fn cluster(&self) -> Result<Option<AnsweringCluster>, CallError> {
+        match timeout_after_lookup(ALIVE_WITHIN, self.exchange(&HttpCall::get("/livez"), None)).await {
+            Ok(Ok(response)) => Ok(AnsweringCluster::of(&response)),
+            Ok(Err(error)) => Err(CallError::NotSent(error.to_string().into())),
+            Err(_) => Err(CallError::NotSent(self.no_answer_text(SAYS_NOTHING))),
+        }
     }
 
-    /// Whether the server answers that it is alive.
+    /// Whether the server answers that it is alive. An error response is a sign of life too, and a dead server's connections break.
     pub(crate) async fn is_alive(&self) -> bool {
-        // An error response is a sign of life too, and a dead server's connections break.
-        timeout_after_lookup(ALIVE_WITHIN, self.exchange(&HttpCall::get("/livez"), None))
-            .await
-            .is_ok_and(|answered| answered.is_ok())
+        self.cluster().await.is_ok()
     }
 
     /// Returns once the server no longer answers that it is alive. It is asked first after `quiet`.
@@ -194,11 +196,10 @@ impl HttpServer {
                 .await
                 .is_err()
             {
-                let why = "the server accepts and says nothing";
                 return if has_lived {
-                    self.no_answer(why)
+                    self.no_answer(SAYS_NOTHING)
                 } else {
-                    CallError::Silence(self.no_answer_text(why))
+                    CallError::Silence(self.no_answer_text(SAYS_NOTHING))
                 };
             }
             has_lived = true;

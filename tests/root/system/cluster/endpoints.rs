@@ -159,6 +159,24 @@ fn a_member_that_was_asked_to_form_a_cluster_while_the_others_hung_ends_and_is_t
 }
 
 #[test]
+fn every_command_goes_to_the_cluster_of_most_endpoints() {
+    let (nodes, stray) = (Cluster::of(3).start(), Cluster::of(1).start());
+    let endpoints = format!("{},{},{}", stray.address(0), nodes.address(0), nodes.address(1));
+    let kunci = |words: &str| run(nodes.command(words).env("KUNCI_ENDPOINTS", &endpoints));
+
+    assert_eq!(
+        [kunci("acquire job --owner me").code, kunci("close other --reason repair").code],
+        [Some(0); 2]
+    );
+
+    has(&kunci("ls").stdout, "job");
+    let directory = kunci_harness::tempdir();
+    has(&kunci(&format!("backup save --json {}/saved", directory.path().display())).stdout, r#""leases":1"#);
+    has(&run(&mut nodes.command("status job")).stdout, "me");
+    has(&run(&mut nodes.command("closures")).stdout, "repair");
+}
+
+#[test]
 fn endpoints_of_separate_clusters_are_reported() {
     let mut nodes = Cluster::of(2).stopped();
     for index in [0, 1] {
@@ -170,11 +188,15 @@ fn endpoints_of_separate_clusters_are_reported() {
         assert_eq!(ran.code, Some(1), "{ran:?}");
         has(&ran.stderr, "the endpoints belong to two clusters");
     }
-    for words in ["acquire job", "exec job -- true"] {
+    for words in ["acquire job", "exec job -- true", "close job --reason repair"] {
         let ran = ask(&nodes, &[0, 1], words);
         assert_eq!(ran.code, Some(69), "{ran:?}");
         has(&ran.stderr, "the endpoints belong to two clusters");
     }
+    let urls = format!("http://{},http://{}", nodes.address(0), nodes.address(1));
+    let ran = run(nodes.command("acquire job").env("KUNCI_ENDPOINTS", urls));
+    assert_eq!(ran.code, Some(69), "{ran:?}");
+    has(&ran.stderr, "the endpoints belong to two clusters");
 }
 
 /// Kills a node, and starts it with an empty directory and default settings.
