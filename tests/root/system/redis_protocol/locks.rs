@@ -119,6 +119,7 @@ fn a_closed_list_set_or_number_gives_no_permit_and_takes_one_back() {
         "LPOP all-taken",
         "SPOP set",
         "SPOP last",
+        "SMOVE last set a",
         "ZPOPMIN sorted",
         "BZPOPMAX sorted 1",
         "RPOPLPUSH pool in-use",

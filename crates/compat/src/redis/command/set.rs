@@ -42,6 +42,7 @@ pub(super) fn move_member(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandR
     }
     let is_there = source.contains(&words[2]);
     if is_there && words[0] != words[1] {
+        draft.record_pop(&words[0])?;
         remove(draft, &[words[0].clone(), words[2].clone()])?;
         add(draft, &words[1..])?;
     }
