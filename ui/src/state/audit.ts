@@ -19,10 +19,10 @@ export interface KnownRecords {
 export function withNewest(known: KnownRecords | null, { body: { records, next }, sentAt }: Answer<AuditBody>): KnownRecords {
   const page = { records, next, sentAt };
   if (!known || next === undefined || (known.next !== undefined && !isBefore(known.next, next))) return page;
-  const overlaps = known.records.some(({ at }) => at !== undefined && !isBefore(at, next));
-  if (!overlaps && (records.length >= AUDIT_PAGE || sentAt - known.sentAt > CONTINUOUS_MS)) return page;
-  const older = known.records.findIndex(({ at }) => at !== undefined && isBefore(at, next));
-  return { records: older < 0 ? records : [...records, ...known.records.slice(older)], next: known.next, sentAt };
+  const oldest = JSON.stringify(records.at(-1));
+  const shared = known.records.map((record) => JSON.stringify(record)).lastIndexOf(oldest);
+  if (shared < 0 && (records.length >= AUDIT_PAGE || sentAt - known.sentAt > CONTINUOUS_MS)) return page;
+  return { records: [...records, ...known.records.slice(shared + 1)], next: known.next, sentAt };
 }
 
 /** Takes the page that was read before the position `before`. */
@@ -30,9 +30,9 @@ export function withOlder(known: KnownRecords, before: string, { records, next }
   return known.next === before ? { ...known, records: [...known.records, ...records], next } : known;
 }
 
-/** Compares two positions in the replicated log, each written as `index.number`. */
+/** Compares two cursors of the audit log, each written as `file.offset`. */
 function isBefore(a: string, b: string): boolean {
-  const [index = 0, number = 0] = a.split(".").map(Number);
-  const [otherIndex = 0, otherNumber = 0] = b.split(".").map(Number);
-  return index < otherIndex || (index === otherIndex && number < otherNumber);
+  const [file = 0, offset = 0] = a.split(".").map(Number);
+  const [otherFile = 0, otherOffset = 0] = b.split(".").map(Number);
+  return file < otherFile || (file === otherFile && offset < otherOffset);
 }

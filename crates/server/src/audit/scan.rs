@@ -60,7 +60,8 @@ pub(crate) struct AuditScan {
 type NumberedFiles = [(u64, PathBuf)];
 
 impl AuditScan {
-    pub(crate) fn run(&self, directory: &Path) -> io::Result<AuditScanBody> {
+    /// Returns a page, and the cursor that is its `next`.
+    pub(crate) fn run(&self, directory: &Path) -> io::Result<(AuditScanBody, AuditCursor)> {
         for _ in 0..3 {
             let (files, mut page) = (numbered_files(directory)?, AuditScanBody::default());
             let next = match self.start {
@@ -70,8 +71,7 @@ impl AuditScan {
             };
             // After a rotation, the current file's name may have opened its successor.
             if numbered_files(directory)? == files {
-                page.next = next?.to_string();
-                return Ok(page);
+                return next.map(|next| (AuditScanBody { next: next.to_string(), ..page }, next));
             }
         }
         Err(io::Error::other("its files are rotated faster than they can be read"))
@@ -123,6 +123,7 @@ impl AuditScan {
                 if page.records.len() >= self.limit || start - placed.begins >= SCANNED_BYTES_MAX {
                     return Ok(AuditCursor { offset: placed.begins, ..from });
                 }
+                lines.skip_unsought(&sieve);
             }
         }
         files.iter().rfind(|(number, _)| *number < from.file).map_or(Ok(AuditCursor::default()), end_of)
@@ -187,11 +188,11 @@ mod tests {
     fn scan(directory: &Path, start: fn(AuditCursor) -> ScanStart, cursor: &mut AuditCursor) -> Vec<u64> {
         let mut tokens = Vec::new();
         loop {
-            let page = AuditScan { sought: SearchFilter::default(), start: start(*cursor), limit: 3 }
+            let (page, next) = AuditScan { sought: SearchFilter::default(), start: start(*cursor), limit: 3 }
                 .run(directory)
                 .unwrap();
             tokens.extend(page.records.iter().map(|record| record.fencing_token.unwrap_or(0)));
-            if std::mem::replace(cursor, AuditCursor::parse(&page.next).unwrap()) == *cursor {
+            if std::mem::replace(cursor, next) == *cursor {
                 return tokens;
             }
         }

@@ -1,14 +1,11 @@
 //! Searches the audit log with a filter, reading a limited number of bytes.
-//!
-//! A record's "place" is `<index of its log entry>.<number in that entry>`. It is also the cursor for continuing a search.
 
-use super::files::{AuditFile, files_of};
 use super::queued_key::lock_of_key;
-use super::read::{Backward, Forward, text_in_head, wall_time_of};
-use super::sieve::LineSieve;
-use super::tail::{ms_of, parse_at};
+use super::read::{text_in_head, wall_time_of};
+use super::scan::{AuditCursor, AuditScan, ScanStart};
+use super::tail::ms_of;
 use kunci_api::wire::AuditRecord;
-use kunci_types::{AuditKind, LogIndex, SessionId};
+use kunci_types::{AuditKind, SessionId};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -100,8 +97,8 @@ fn ip_of(record: &AuditRecord) -> Option<IpAddr> {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Search {
     pub sought: SearchFilter,
-    /// Records of places before this one, as [`FoundRecords::next`] says.
-    pub before: Option<String>,
+    /// Where it begins; `None` for the end of the log.
+    pub before: Option<AuditCursor>,
     /// The most records in the result.
     pub limit: usize,
     /// About the most bytes to read.
@@ -114,77 +111,32 @@ pub struct FoundRecords {
     /// The records, newest first.
     pub records: Vec<AuditRecord>,
     /// Where the next search goes on, unless all files were read.
-    pub next: Option<String>,
+    pub next: Option<AuditCursor>,
     /// How many bytes were looked through.
     pub scanned_bytes: u64,
 }
 
 impl Search {
-    /// Whether a text is a valid cursor for continuing a search.
-    pub fn is_place(text: &str) -> bool {
-        parse_at(text).is_some()
-    }
-
     /// Looks through the files of a directory.
     ///
     /// # Errors
     /// When they can't be read.
     pub fn run(&self, directory: &Path) -> io::Result<FoundRecords> {
+        let scan = |start, limit| AuditScan { sought: self.sought.clone(), start, limit }.run(directory);
         let mut found = FoundRecords::default();
-        let before = self.before.as_deref().and_then(parse_at);
-        let mut places = files_of(directory)?;
-        // Files that lie entirely after the cursor needn't be read.
-        while let (Some(before), Some(newest)) = (before, places.last())
-            && first_place(newest).is_some_and(|first| first >= before)
-        {
-            places.pop();
-        }
-        let (mut lines, sieve) = (Backward::open(&places)?, LineSieve::of(&self.sought));
-        // The bytes scanned before the cursor was reached. They don't count against `bytes_max`.
-        let mut skipped = None;
-        // The last place that was passed. A record without a place of its own sorts before it.
-        let mut passed = None;
-        loop {
-            if passed.is_some() {
-                lines.skip_unsought(&sieve);
-            }
-            let lines_scanned = lines.scanned();
-            let Some(line) = lines.next()? else { break };
-            if let Some(at) = at_of(line) {
-                if before.is_some_and(|before| at >= before) {
-                    continue;
-                }
-                passed = Some(at);
-            } else if before.is_some() && passed.is_none() {
-                continue;
-            }
-            if sieve.passes(line) {
-                found.records.extend(self.sought.read(line));
-            }
-            let skipped = *skipped.get_or_insert(lines_scanned);
-            let is_full = found.records.len() >= self.limit || lines_scanned - skipped >= self.bytes_max;
-            if let (true, Some((index, number))) = (is_full, passed) {
-                found.next = Some(format!("{index}.{number}"));
+        let mut cursor = self.before.map_or_else(|| scan(ScanStart::End, 0).map(|(_, end)| end), Ok)?;
+        while cursor != AuditCursor::default() {
+            if found.records.len() >= self.limit || found.scanned_bytes >= self.bytes_max {
+                found.next = Some(cursor);
                 break;
             }
-            if found.records.len() >= self.limit.saturating_mul(2) {
-                break;
-            }
+            let (page, next) = scan(ScanStart::Before(cursor), self.limit - found.records.len())?;
+            found.records.extend(page.records);
+            found.scanned_bytes += cursor.offset - if next.file == cursor.file { next.offset } else { 0 };
+            cursor = next;
         }
-        found.scanned_bytes = lines.scanned();
         Ok(found)
     }
-}
-
-/// The first place in a file, if one of its first lines has one.
-fn first_place(place: &AuditFile) -> Option<(LogIndex, u32)> {
-    let lines = Forward::open(std::slice::from_ref(place)).take(8);
-    lines.filter_map(Result::ok).find_map(|line| at_of(&line))
-}
-
-/// The place of a line.
-fn at_of(line: &[u8]) -> Option<(LogIndex, u32)> {
-    parse_at(std::str::from_utf8(text_in_head(line, b"\"at\":\"")?).ok()?)
 }
 
 #[cfg(test)]
@@ -215,6 +167,25 @@ mod tests {
                 r#"{{"kind":"granted","wallTime":"2026-01-01T00:00:00.000Z","address":"{recorded}"}}"#
             );
             assert_eq!(filter.read(line.as_bytes()).is_some(), matches, "{sought} in {recorded}");
+        }
+    }
+
+    /// A denied try has no place in the replicated log.
+    #[test]
+    fn pages_may_end_between_records_without_a_place() {
+        let directory = kunci_harness::tempdir();
+        let line = |owner| {
+            format!(
+                "{{\"kind\":\"denied\",\"wallTime\":\"2026-01-01T00:00:00.000Z\",\"owner\":\"{owner}\"}}\n"
+            )
+        };
+        std::fs::write(directory.path().join("audit.jsonl"), ["a", "b", "c"].map(line).concat()).unwrap();
+        let mut search = Search { limit: 1, bytes_max: u64::MAX, ..Search::default() };
+
+        for owner in ["c", "b", "a"] {
+            let found = search.run(directory.path()).unwrap();
+            assert_eq!(Vec::from_iter(found.records.into_iter().filter_map(|record| record.owner)), [owner]);
+            search.before = found.next;
         }
     }
 

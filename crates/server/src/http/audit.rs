@@ -55,7 +55,7 @@ pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(qu
         read_files(&context, &from, scope_of(&search.sought), move |directory| search.run(directory)).await?;
     let body = AuditBody {
         records: found.records,
-        next: found.next,
+        next: found.next.map(|next| next.to_string()),
         scanned_bytes: found.scanned_bytes,
         revision: context.service.revision(),
     };
@@ -93,7 +93,7 @@ pub(super) async fn scan_audit(
     RawQuery(query): RawQuery,
 ) -> Answer {
     let scan = scan(query.as_deref()).map_err(|invalid| context.service.refuse(invalid))?;
-    let mut body =
+    let (mut body, _) =
         read_files(&context, &from, scope_of(&scan.sought), move |directory| scan.run(directory)).await?;
     (body.node_id, body.revision) = (context.service.cluster_ids().node_id.get(), context.service.revision());
     ok(Ok(Stamped { body, position: context.service.position() }))
@@ -152,9 +152,7 @@ fn search(query: Option<&str>) -> Result<Search, Invalid> {
         "limit",
     ];
     let [filters @ .., before, limit] = parameters(query, names)?;
-    if let Some(before) = before.as_ref().filter(|before| !Search::is_place(before)) {
-        return Err(no_cursor("before", before));
-    }
+    let before = before.map(|before| cursor("before", &before)).transpose()?;
     Ok(Search { sought: filter(filters)?, before, limit: page_size(limit)?, bytes_max: SCAN_BYTES_MAX })
 }
 
@@ -175,7 +173,6 @@ fn scan(query: Option<&str>) -> Result<AuditScan, Invalid> {
         "limit",
     ];
     let [filters @ .., after, before, limit] = parameters(query, names)?;
-    let cursor = |field, text: &str| AuditCursor::parse(text).ok_or_else(|| no_cursor(field, text));
     let start = match (after, before) {
         (None, None) => ScanStart::End,
         (Some(after), None) => ScanStart::After(cursor("after", &after)?),
@@ -185,8 +182,8 @@ fn scan(query: Option<&str>) -> Result<AuditScan, Invalid> {
     Ok(AuditScan { sought: filter(filters)?, start, limit: page_size(limit)? })
 }
 
-fn no_cursor(field: &str, found: &str) -> Invalid {
-    invalid(field, found, "what an answer called `next`")
+fn cursor(field: &str, text: &str) -> Result<AuditCursor, Invalid> {
+    AuditCursor::parse(text).ok_or_else(|| invalid(field, text, "what an answer called `next`"))
 }
 
 fn page_size(limit: Option<String>) -> Result<usize, Invalid> {
