@@ -20,7 +20,7 @@ use kunci_core::key::{
 use kunci_core::reply::Obstacle;
 use kunci_core::view::View;
 use kunci_replica::LogAnswer;
-use kunci_types::{Origin, RESTORE_CLOSURE, ResourceName};
+use kunci_types::{RESTORE_CLOSURE, ResourceName};
 
 impl Service {
     /// Whether a closure covers a name in this node's state, which may be behind the leader's.
@@ -39,10 +39,13 @@ impl Service {
         if self.replica.local_view(|table| writes_closed_lock(&table.view(), &request)).value {
             // The request may be based on a follower's state, which only a confirmed read is sure to include.
             // The box keeps this rare read out of every request's future.
-            let mut read =
-                Box::pin(self.read(admitted, |view| refused_write(view, &request, &origin))).await?;
-            if let Some(refusal) = read.value.take() {
-                return Ok(read.map(|_| Err(refusal)));
+            // A request that would change nothing is answered from this read too. By its log entry it might be a grant.
+            let answer = |view: &View<'_>| {
+                view.answer_keys(&request, &origin).or_else(|| refused_write(view, &request).map(Err))
+            };
+            let mut read = Box::pin(self.read(admitted, answer)).await?;
+            if let Some(answer) = read.value.take() {
+                return Ok(read.map(|_| answer));
             }
         }
         let look = look_ahead(&request);
@@ -69,10 +72,7 @@ fn writes_closed_lock(view: &View<'_>, request: &KeyRequest) -> bool {
 }
 
 /// The refusal of a request that the lock table would carry out, although it gives a closed lock a holder or a waiter.
-fn refused_write(view: &View<'_>, request: &KeyRequest, origin: &Origin) -> Option<KeyRefusal> {
-    if view.answer_keys(request, origin).is_some() {
-        return None;
-    }
+fn refused_write(view: &View<'_>, request: &KeyRequest) -> Option<KeyRefusal> {
     let Some(asked) = request.transaction() else { return closed_znode(view, request) };
     let succeeds = asked.compares.iter().all(|compare| compare.holds_for(view.key(&compare.name).as_ref()));
     let is_grant =
