@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The files that are taken whole, below `crates/`.
-const FILES: [&str; 32] = [
+const FILES: [&str; 33] = [
     "process/src/task_thread.rs",
     "replica/src/storage/log_store/writer.rs",
     "replica/src/storage/log_store/writer/thread.rs",
@@ -19,6 +19,7 @@ const FILES: [&str; 32] = [
     "replica/src/replica/call.rs",
     "replica/src/leadership/clock.rs",
     "replica/src/state_machine/events.rs",
+    "replica/src/state_machine/events/chains.rs",
     "replica/src/state_machine/events/sleepers.rs",
     "replica/src/requests/fair_queue.rs",
     "replica/src/state_machine/holders.rs",

@@ -37,7 +37,7 @@ macro_rules! product_modules {
 }
 
 product_modules! {
-    access_in_force batcher call clock events fair_queue holders keep_window late lead leadership log_answer observer sleepers
+    access_in_force batcher call chains clock events fair_queue holders keep_window late lead leadership log_answer observer sleepers
     own_entries pending_calls proposal read submit state_machine frozen_states snapshot_maker term ticket_check tickets
     denial_budget queue writer { thread }
 }
