@@ -19,6 +19,9 @@ const (
 	// recentEndsMax bounds the ends that are remembered for locks which are about to be handed out.
 	// Beyond it, the next renewal tells.
 	recentEndsMax = 64
+	// togetherFor is how long the renewals that were sent together share a goroutine. One that is still unanswered
+	// then gets its own, which also notices a release. So the end of a client waits no longer for them.
+	togetherFor = 100 * time.Millisecond
 )
 
 // A keeper keeps a client's locks in one cell. It runs no code of the program, and has goroutines only
@@ -153,6 +156,32 @@ func (k *keeper) renew(entry renewable, ttl time.Duration, round *links.Round) {
 	}
 }
 
+// A lockRenewal is a renewal whose first try has started.
+type lockRenewal struct {
+	lock  *Lock
+	round *links.Round
+}
+
+// renewTogether takes the answers that come promptly, because a goroutine and a timer cost more than the rest of a
+// renewal. It passes each other try on to a goroutine.
+func (k *keeper) renewTogether(renewals []lockRenewal) {
+	defer k.renewing.Done()
+	batch, limit := k.cell.pool.NewBatch(), togetherFor
+	for _, r := range renewals {
+		batch.Add(r.round)
+		limit = min(limit, r.lock.timing.AnswerWithin/2)
+	}
+	batch.Collect(limit, func(index int, isDecided bool) {
+		if r := renewals[index]; isDecided {
+			r.lock.tell(k.renewer.Told, r.round.Decision(), nil)
+			r.round.Close()
+		} else {
+			k.renewing.Add(1)
+			go k.renew(r.lock, r.lock.timing.TTL, r.round)
+		}
+	})
+}
+
 type toldFunc func(renewer.Key, renewer.Result, time.Duration) []renewer.Change
 
 func (l *Lock) tell(told toldFunc, reply links.Reply, err error) {
@@ -233,12 +262,17 @@ func (k *keeper) refresh(facts *renewer.Facts) time.Duration {
 func (k *keeper) runDue(now time.Duration) {
 	due, changes := k.renewer.Due(now)
 	k.publish(changes)
+	renewals := make([]lockRenewal, 0, len(due))
 	for _, key := range due {
 		if l := k.locks[key]; l != nil {
-			k.startRenewal(l.context(), l, l.request(wire.Renew), l.timing)
+			renewals = append(renewals, lockRenewal{l, k.cell.pool.Start(l.context(), l.request(wire.Renew), l.timing.AnswerWithin)})
 		} else if s := k.sessions[key]; s != nil { // a due lock may just have been lost with its session
 			k.keepOrEnd(s, now)
 		}
+	}
+	if len(renewals) > 0 {
+		k.renewing.Add(1)
+		go k.renewTogether(renewals)
 	}
 	k.stopTimer()
 	k.setTimer(now)

@@ -152,6 +152,6 @@ func (c *conn) stallCalls() {
 	err := c.silence()
 	for _, call := range c.unanswered {
 		call.err = err
-		call.round.news.raise()
+		call.round.notify()
 	}
 }

@@ -84,7 +84,7 @@ func (c *call) withdraw() {
 func (c *call) finish(answer *wire.Answer, err error) {
 	c.withdraw()
 	c.answer, c.err, c.finished = answer, err, true
-	c.round.news.raise()
+	c.round.notify()
 }
 
 func (c *call) decided() bool {
@@ -100,6 +100,9 @@ type Round struct {
 	within  time.Duration
 	news    signal
 	alarm   *time.Timer // raises news; nil until a try has a time limit
+
+	batch *Batch // set while that waits for news of the round, under the pool's mutex
+	index int    // the round's in its batch
 
 	first   call // saves an allocation, since most rounds have one call
 	current *call
@@ -146,6 +149,13 @@ func (r *Round) Try() (Reply, error) {
 		return Reply{refusal.answer, refusal.sentAt}, nil
 	}
 	return Reply{}, err
+}
+
+// Decision is [Round.Try] for a round that a batch has handed out as decided. It needs neither a timer nor the mutex.
+func (r *Round) Decision() Reply {
+	c := r.current
+	r.current = nil
+	return Reply{c.answer, c.sentAt}
 }
 
 // Again lets every link be tried once more.
@@ -235,10 +245,11 @@ func (r *Round) sendNext() {
 // only causes a look at the call and the time.
 func (r *Round) await(c *call) (reply Reply, err error) {
 	if r.within > 0 {
-		if r.alarm == nil {
-			r.alarm = time.AfterFunc(r.within, r.news.raise)
+		// A batch may have used up a part of the time.
+		if left := r.within - time.Since(c.began); r.alarm == nil {
+			r.alarm = time.AfterFunc(left, r.news.raise)
 		} else {
-			r.alarm.Reset(r.within)
+			r.alarm.Reset(left)
 		}
 		defer r.alarm.Stop()
 	}

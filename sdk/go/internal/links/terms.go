@@ -86,6 +86,6 @@ func (l *link) overtake() {
 	l.conn.ping(goneAfter)
 	for _, call := range l.conn.unanswered {
 		call.err, call.overtaken = err, true
-		call.round.news.raise()
+		call.round.notify()
 	}
 }

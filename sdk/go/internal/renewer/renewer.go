@@ -83,9 +83,9 @@ func (r *Renewer) Due(now time.Duration) (renew []Key, changes []Change) {
 		return nil, changes
 	}
 	var ready []*lease
-	r.renewals.walk(0, now+togetherMax, func(e *entry) {
-		if e.at-now <= e.lease.timing.RenewEvery/20 {
-			ready = append(ready, e.lease)
+	r.renewals.walk(0, now+togetherMax, func(p place) {
+		if p.at-now <= p.lease.timing.RenewEvery/20 {
+			ready = append(ready, p.lease)
 		}
 	})
 	slices.SortFunc(ready, func(a, b *lease) int {
@@ -94,7 +94,7 @@ func (r *Renewer) Due(now time.Duration) (renew []Key, changes []Change) {
 	for _, l := range ready[:min(len(ready), underWayMax-r.underWay)] {
 		l.underWay = true
 		r.underWay++
-		r.reschedule(l)
+		r.renewals.remove(&l.renewal)
 		renew = append(renew, l.key)
 	}
 	return renew, changes
