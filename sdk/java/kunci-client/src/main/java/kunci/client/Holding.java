@@ -72,8 +72,9 @@ final class Holding {
   private final AtomicReference<Optional<Loss>> ending = new AtomicReference<>();
 
   private final Queue<Workers.Task> notices = new ConcurrentLinkedQueue<>();
-  private final AtomicReference<CountDownLatch> nextChange =
-      new AtomicReference<>(new CountDownLatch(1));
+
+  /** Null until a thread waits, so that a renewal leaves no latch for the garbage collector. */
+  private final AtomicReference<CountDownLatch> nextChange = new AtomicReference<>();
 
   Holding(
       long key,
@@ -138,10 +139,13 @@ final class Holding {
   }
 
   void awaitCertain() throws InterruptedException {
-    for (CountDownLatch change = nextChange.get();
-        state() == LockState.UNCERTAIN;
-        change = nextChange.get()) {
-      change.await();
+    while (state() == LockState.UNCERTAIN) {
+      CountDownLatch change =
+          nextChange.updateAndGet(known -> known == null ? new CountDownLatch(1) : known);
+      // A change that came before the latch has opened nothing.
+      if (state() == LockState.UNCERTAIN) {
+        change.await();
+      }
     }
   }
 
@@ -164,7 +168,7 @@ final class Holding {
     if (next.isFinal()) {
       finalRenewal.complete(Optional.of(Duration.ofNanos(remaining())));
     }
-    nextChange.getAndSet(new CountDownLatch(1)).countDown();
+    open(nextChange.getAndSet(null));
     return recordedLoss();
   }
 
@@ -263,8 +267,14 @@ final class Holding {
     return null;
   }
 
+  private static void open(CountDownLatch change) {
+    if (change != null) {
+      change.countDown();
+    }
+  }
+
   private void sendNotices() {
-    nextChange.get().countDown();
+    open(nextChange.get());
     for (Workers.Task notice = notices.poll(); notice != null; notice = notices.poll()) {
       if (ending.get().isPresent()) {
         notice.submit();

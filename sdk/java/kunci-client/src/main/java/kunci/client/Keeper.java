@@ -321,6 +321,8 @@ final class Keeper {
         lock.holding.timing,
         lock.renewals,
         outcome -> {
+          // A round that stayed until the next renewal would burden the garbage collector.
+          lock.renewals.removeIf(round -> !round.awaitsAnswer());
           if (lock.bounds != null && outcome instanceof Outcome.Decided decided) {
             lock.bounds.learnFrom(decided.answer());
           }

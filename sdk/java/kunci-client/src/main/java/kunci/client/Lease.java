@@ -6,6 +6,8 @@ final class Lease {
 
   final long key;
   final Timing timing;
+  final Schedule.Entry renewal = new Schedule.Entry(this);
+  final Schedule.Entry turn = new Schedule.Entry(this);
   Facts facts;
   long renewAt;
   boolean isOnItsWay;

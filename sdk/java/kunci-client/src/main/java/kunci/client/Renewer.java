@@ -5,12 +5,9 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.NavigableSet;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.TreeSet;
 import java.util.function.Consumer;
-import java.util.function.ToLongFunction;
 
 /**
  * Decides when to renew which lease, and knows the state of each.
@@ -25,11 +22,13 @@ final class Renewer {
   /** Renewals that are due within this time are sent together. */
   private static final long TOGETHER_MAX = 250 * Nanos.MILLI;
 
-  private static final Comparator<Lease> BY_DEADLINE = by(lease -> lease.facts.deadline());
+  private static final Comparator<Lease> BY_DEADLINE =
+      Comparator.<Lease>comparingLong(lease -> lease.facts.deadline())
+          .thenComparingLong(lease -> lease.key);
 
   private final Map<Long, Lease> leases = new HashMap<>();
-  private final NavigableSet<Lease> renewals = new TreeSet<>(by(lease -> lease.renewAt));
-  private final NavigableSet<Lease> turns = new TreeSet<>(by(Lease::turnsAt));
+  private final Schedule renewals = new Schedule();
+  private final Schedule turns = new Schedule();
   private int onTheirWay;
 
   record Change(long key, Facts facts) {}
@@ -44,7 +43,8 @@ final class Renewer {
   Facts keep(long key, Timing timing, Renewal.Renewed grant, int jitter) {
     take(key);
     Lease lease = new Lease(key, timing, grant, jitter);
-    put(lease);
+    leases.put(key, lease);
+    plan(lease);
     return lease.facts;
   }
 
@@ -57,17 +57,19 @@ final class Renewer {
     if (turns.isEmpty()) {
       return OptionalLong.empty();
     }
-    long turn = turns.first().turnsAt();
-    return OptionalLong.of(mayRenew() ? Math.min(turn, renewals.first().renewAt) : turn);
+    long turn = turns.firstAt();
+    return OptionalLong.of(mayRenew() ? Math.min(turn, renewals.firstAt()) : turn);
   }
 
   Due due(long now) {
     Due due = new Due(new ArrayList<>(), new ArrayList<>());
-    while (!turns.isEmpty() && turns.first().turnsAt() <= now) {
+    while (turns.firstAt() <= now) {
       change(turns.first().key, lease -> lease.timePassed(now)).ifPresent(due.changed::add);
     }
     for (Lease ready : near(now)) {
-      change(ready.key, lease -> lease.isOnItsWay = true);
+      ready.isOnItsWay = true;
+      onTheirWay++;
+      renewals.remove(ready.renewal);
       due.renew.add(ready.key);
     }
     return due;
@@ -78,6 +80,7 @@ final class Renewer {
         key,
         lease -> {
           if (lease.isOnItsWay) {
+            onTheirWay--;
             lease.told(renewal, now);
           }
         });
@@ -92,8 +95,10 @@ final class Renewer {
 
   /** Ends the pauses after failed renewals. */
   void hurry(long now) {
-    for (Lease failed : renewals.stream().filter(Lease::hasFailed).toList()) {
-      renewBy(failed.key, now);
+    for (Lease lease : renewals.upTo(Long.MAX_VALUE)) {
+      if (lease.hasFailed()) {
+        renewBy(lease.key, now);
+      }
     }
   }
 
@@ -114,27 +119,26 @@ final class Renewer {
 
   /** The leases whose renewal is due now or soon, with the one that would be lost next first. */
   private List<Lease> near(long now) {
-    if (!mayRenew() || renewals.first().renewAt > now) {
+    if (!mayRenew() || renewals.firstAt() > now) {
       return List.of();
     }
-    return renewals.stream()
-        .takeWhile(lease -> lease.renewAt - now <= TOGETHER_MAX)
-        .filter(lease -> lease.renewAt - now <= lease.timing.renewEvery() / 20)
-        .sorted(BY_DEADLINE)
-        .limit(ON_THEIR_WAY_MAX - onTheirWay)
-        .toList();
+    List<Lease> near = renewals.upTo(now + TOGETHER_MAX);
+    near.removeIf(lease -> lease.renewAt - now > lease.timing.renewEvery() / 20);
+    near.sort(BY_DEADLINE);
+    return near.subList(0, Math.min(near.size(), ON_THEIR_WAY_MAX - onTheirWay));
   }
 
-  /** A lease changes only while it is outside the sets, because they are ordered by its fields. */
   private Optional<Change> change(long key, Consumer<Lease> event) {
-    Lease lease = take(key);
+    Lease lease = leases.get(key);
     if (lease == null) {
       return Optional.empty();
     }
     Facts before = lease.facts;
     event.accept(lease);
     if (lease.facts.lost() == null) {
-      put(lease);
+      plan(lease);
+    } else {
+      take(key);
     }
     return lease.facts.equals(before)
         ? Optional.empty()
@@ -144,23 +148,17 @@ final class Renewer {
   private Lease take(long key) {
     Lease lease = leases.remove(key);
     if (lease != null) {
-      renewals.remove(lease);
-      turns.remove(lease);
+      renewals.remove(lease.renewal);
+      turns.remove(lease.turn);
       onTheirWay -= lease.isOnItsWay ? 1 : 0;
     }
     return lease;
   }
 
-  private void put(Lease lease) {
-    leases.put(lease.key, lease);
+  private void plan(Lease lease) {
     if (!lease.isOnItsWay) {
-      renewals.add(lease);
+      renewals.set(lease.renewal, lease.renewAt);
     }
-    turns.add(lease);
-    onTheirWay += lease.isOnItsWay ? 1 : 0;
-  }
-
-  private static Comparator<Lease> by(ToLongFunction<Lease> time) {
-    return Comparator.comparingLong(time).thenComparingLong(lease -> lease.key);
+    turns.set(lease.turn, lease.turnsAt());
   }
 }
