@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Renewal } from "../src/lease/lease.js";
 import { Renewer } from "../src/lease/renewer.js";
-import { Schedule } from "../src/lease/schedule.js";
+import { Entry, Schedule } from "../src/lease/schedule.js";
 import { type Ending, type LeaseFacts, lossAt, remainingAt, stateAt } from "../src/lease/state.js";
 import { type Timing, timingOf } from "../src/lease/timing.js";
 import { assertValues, named, vectors } from "./support/helpers.js";
@@ -91,10 +91,18 @@ for (const [name = "", ...steps] of plays.map((play) => play.split("\n"))) {
 
 test("a schedule agrees with a plain map after any changes", () => {
   const [schedule, model] = [new Schedule<number>(), new Map<number, number>()];
+  const entries = Array.from({ length: 61 }, (_, item) => new Entry(item));
   for (let step = 0, random = 1; step < 3_000; step++) {
     random = (random * 48_271) % 2_147_483_647;
     const [item, at] = [random % 61, random % 100];
-    for (const each of [schedule, model]) random % 3 === 0 ? each.delete(item) : each.set(item, at);
+    const entry = entries[item] as Entry<number>;
+    if (random % 3 === 0) {
+      schedule.delete(entry);
+      model.delete(item);
+    } else {
+      schedule.set(entry, at);
+      model.set(item, at);
+    }
     assert.equal(schedule.firstAt, Math.min(...model.values()));
     assert.deepEqual(schedule.upTo(at).sort(), [...model].flatMap(([key, time]) => (time <= at ? key : [])).sort());
   }

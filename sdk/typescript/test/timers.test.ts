@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Schedule } from "../src/lease/schedule.js";
+import { Entry, Schedule } from "../src/lease/schedule.js";
 import { AnswerLimit } from "../src/links/answer-limit.js";
 import { Call } from "../src/links/call.js";
 import { keepAlive, Timer } from "../src/timers.js";
@@ -50,14 +50,16 @@ test("a shared limit ends only the calls that still wait", async () => {
 
 test("a schedule keeps its order while items are added, moved and removed", () => {
   const schedule = new Schedule<number>();
+  const entries = Array.from({ length: 97 }, (_, item) => new Entry(item));
   const times = new Map<number, number>();
   for (let step = 0; step < 5_000; step++) {
     const [item, at] = [(step * 31) % 97, step % 13 === 0 ? Infinity : (step * 7_919) % 1_009];
+    const entry = entries[item] as Entry<number>;
     if (step % 5 === 0) {
-      schedule.delete(item);
+      schedule.delete(entry);
       times.delete(item);
     } else {
-      schedule.set(item, at);
+      schedule.set(entry, at);
       times.set(item, at);
     }
     assert.equal(schedule.firstAt, Math.min(...times.values()));

@@ -37,7 +37,7 @@ export class Keeper {
   readonly links: Links;
   readonly #renewer = new Renewer();
   readonly #kept = new Map<number, Renewable>();
-  /** Each round has all renewals of its key, from the first one on. */
+  /** A round lasts while an answer may come. One that stayed for the next renewal would burden the garbage collector. */
   readonly #rounds = new Map<number, Round>();
   #timer: Timer | undefined;
   #ringsAt = Infinity;
@@ -107,7 +107,9 @@ export class Keeper {
     if (!kept || kept.endIfIdle?.()) return;
     const round = this.#rounds.get(key) ?? this.#newRound(kept);
     round.beginAnew();
-    const reading = kept.read(await round.attempt());
+    const attempt = await round.attempt();
+    if (!round.hasLateCalls && this.#rounds.get(key) === round) this.#rounds.delete(key);
+    const reading = kept.read(attempt);
     const renewal = "type" in reading ? reading : await reading;
     this.#publish(key, this.#renewer.told(key, renewal, this.links.clock.now()));
   }

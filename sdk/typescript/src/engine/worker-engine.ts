@@ -6,11 +6,12 @@
 import type { Cancellation } from "../cancellation.js";
 import type { Clock } from "../clock.js";
 import { closed } from "../errors.js";
+import { Entry, Schedule } from "../lease/schedule.js";
 import { type LeaseFacts, remainingAt } from "../lease/state.js";
 import type { Nodes } from "../links/links.js";
 import type { Status } from "../status.js";
 import { Tasks } from "../tasks.js";
-import { keepAlive, Timer } from "../timers.js";
+import { keepAlive, steadyNow, Timer } from "../timers.js";
 import type { Transferred } from "../transferred.js";
 import type { GrantNames } from "../wire/answer.js";
 import type { Recipient } from "../wire/request.js";
@@ -31,6 +32,8 @@ import { Thread } from "./thread.js";
 
 /** How long after its deadline a release is waited for at an exit. Only a thread that is stuck or dead takes so long. */
 const STUCK_AFTER_MS = 5_000;
+/** Distant deadlines are looked at early, at multiples of this time, so that many leases share a wake-up. */
+const LOOK_TOGETHER_MS = 500;
 
 /** The reply to an order, or why none will come. */
 type Reply = { readonly value: unknown } | { readonly error: PackedError };
@@ -38,8 +41,7 @@ type Reply = { readonly value: unknown } | { readonly error: PackedError };
 /** A lease that the worker thread keeps. */
 class RemoteLease implements KeptLease {
   readonly names: LeaseNames;
-  /** It rings at the deadline. */
-  timer: Timer | undefined;
+  readonly look: Entry<RemoteLease> = new Entry<RemoteLease>(this);
   onChange?: () => void;
   readonly #shared: SharedFacts;
   readonly #session: SharedFacts | undefined;
@@ -70,6 +72,10 @@ export class WorkerEngine implements Engine {
   readonly #isGone = (): boolean => this.#whyGone !== undefined;
   readonly #clock: Clock;
   readonly #background = new Tasks();
+  /** The leases by the time of {@link steadyNow} at which their deadlines are looked at next. */
+  readonly #looks = new Schedule<RemoteLease>();
+  #timer: Timer | undefined;
+  #ringsAt = Infinity;
   #lastId = 0;
   /** The failed acquires whose requests the thread may still be taking back. */
   #unsettledCount = 0;
@@ -169,18 +175,52 @@ export class WorkerEngine implements Engine {
   #keep(shared: SharedLease): KeptLease {
     const lease = new RemoteLease(shared, this.#isGone);
     this.#leases.set(lease.names.key, lease);
-    this.#watchDeadline(lease);
+    this.#planLook(lease, steadyNow(), remainingAt(lease.facts, this.#clock.now()));
+    this.#setTimer();
     return lease;
   }
 
   /** A thread that is stuck in a system call reports neither a deadline nor its own exit. */
-  #watchDeadline(lease: RemoteLease): void {
-    const remainingMs = () => remainingAt(lease.facts, this.#clock.now());
-    lease.timer = new Timer(remainingMs(), () => (remainingMs() > 0 ? this.#watchDeadline(lease) : lease.onChange?.()));
+  #lookAtDeadlines(): void {
+    this.#clearTimer();
+    const steady = steadyNow();
+    const now = this.#clock.now();
+    const over: number[] = [];
+    for (const lease of this.#looks.upTo(steady)) {
+      const remainingMs = remainingAt(lease.facts, now);
+      if (remainingMs > 0) {
+        this.#planLook(lease, steady, remainingMs);
+      } else {
+        this.#looks.delete(lease.look);
+        over.push(lease.names.key);
+      }
+    }
+    this.#setTimer();
+    this.#changed(over);
+  }
+
+  #planLook(lease: RemoteLease, steady: number, remainingMs: number): void {
+    const at = steady + remainingMs;
+    this.#looks.set(lease.look, remainingMs > LOOK_TOGETHER_MS ? at - (at % LOOK_TOGETHER_MS) : at);
+  }
+
+  /** The timer is only ever moved to an earlier time, so a lock that is held briefly doesn't touch it. */
+  #setTimer(): void {
+    const { firstAt } = this.#looks;
+    if (firstAt >= this.#ringsAt) return;
+    this.#timer?.clear();
+    this.#ringsAt = firstAt;
+    this.#timer = new Timer(firstAt - steadyNow(), () => this.#lookAtDeadlines());
+  }
+
+  #clearTimer(): void {
+    this.#timer?.clear();
+    this.#ringsAt = Infinity;
   }
 
   #remove(key: number): void {
-    this.#leases.get(key)?.timer?.clear();
+    const lease = this.#leases.get(key);
+    if (lease) this.#looks.delete(lease.look);
     this.#leases.delete(key);
   }
 
@@ -222,6 +262,7 @@ export class WorkerEngine implements Engine {
 
   #gone(why: string): void {
     this.#whyGone ??= why;
+    this.#clearTimer();
     for (const reply of this.#replies.values()) reply({ error: packError(closed("unknown", this.#whyGone)) });
     this.#replies.clear();
     this.#changed(this.#leases.keys());

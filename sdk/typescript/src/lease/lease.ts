@@ -1,5 +1,6 @@
 // The effect of each event on one lease. It reads no clock and knows no other lease.
 
+import { Entry } from "./schedule.js";
 import { type Ending, type LeaseFacts, type Loss, lossAt } from "./state.js";
 import type { Timing } from "./timing.js";
 
@@ -41,6 +42,10 @@ export class Lease {
   /** Another object takes its place when, and only when, a fact changes. */
   facts: LeaseFacts;
   renewAt: number;
+  isUnderWay = false;
+  /** Its entries in the renewer's schedules. */
+  readonly renewal: Entry<Lease> = new Entry<Lease>(this);
+  readonly turn: Entry<Lease> = new Entry<Lease>(this);
   readonly #renewEveryMs: number;
   readonly #outlivesDeadline: Granted["outlivesDeadline"];
   #failuresInARow = 0;

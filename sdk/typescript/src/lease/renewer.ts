@@ -20,10 +20,10 @@ interface Due {
 
 export class Renewer {
   readonly #leases = new Map<number, Lease>();
-  readonly #underWay = new Set<number>();
   readonly #renewals = new Schedule<Lease>();
   /** The leases by the time at which they become uncertain or lost. */
   readonly #turns = new Schedule<Lease>();
+  #room = RENEWALS_UNDER_WAY_MAX;
 
   /** When to call {@link due} again; `Infinity` while there is no lease. */
   get wakeAt(): number {
@@ -41,9 +41,9 @@ export class Renewer {
     const lease = this.#leases.get(key);
     if (!lease) return;
     this.#leases.delete(key);
-    this.#underWay.delete(key);
-    this.#renewals.delete(lease);
-    this.#turns.delete(lease);
+    if (lease.isUnderWay) this.#room++;
+    this.#renewals.delete(lease.renewal);
+    this.#turns.delete(lease.turn);
   }
 
   /** Returns the renewals and changes that are due, each of them once. */
@@ -51,15 +51,21 @@ export class Renewer {
     const changed = this.#changeEach(this.#turns.upTo(now), (lease) => lease.timePassed(now));
     const ready = this.#ready(now);
     for (const lease of ready) {
-      this.#underWay.add(lease.key);
-      this.#renewals.delete(lease);
+      lease.isUnderWay = true;
+      this.#renewals.delete(lease.renewal);
     }
+    this.#room -= ready.length;
     return { renew: ready.map((lease) => lease.key), changed };
   }
 
   /** Notes the result of a renewal. This and the next two methods return the facts if they have changed. */
   told(key: number, renewal: Renewal, now: number): LeaseFacts | undefined {
-    return this.#underWay.delete(key) ? this.#change(key, (lease) => lease.told(renewal, now)) : undefined;
+    return this.#change(key, (lease) => {
+      if (!lease.isUnderWay) return;
+      lease.isUnderWay = false;
+      this.#room++;
+      lease.told(renewal, now);
+    });
   }
 
   /** Notes a late answer to a try that counted as failed. */
@@ -80,10 +86,6 @@ export class Renewer {
   /** Counts every lease as lost, because none is renewed any more. */
   giveUp(): Change[] {
     return this.#changeEach([...this.#leases.values()], (lease) => lease.lose("client_gone"));
-  }
-
-  get #room(): number {
-    return RENEWALS_UNDER_WAY_MAX - this.#underWay.size;
   }
 
   /** Returns the leases that are due now or soon, so that one write carries them; nearest deadline first. */
@@ -114,7 +116,7 @@ export class Renewer {
   }
 
   #plan(lease: Lease): void {
-    this.#turns.set(lease, lease.turnsAt);
-    if (!this.#underWay.has(lease.key)) this.#renewals.set(lease, lease.renewAt);
+    this.#turns.set(lease.turn, lease.turnsAt);
+    if (!lease.isUnderWay) this.#renewals.set(lease.renewal, lease.renewAt);
   }
 }

@@ -1,48 +1,49 @@
-// A binary heap of items ordered by time, from which any item can be removed.
+// A heap of items ordered by time, from which any item can be removed.
 
-interface Entry<T> {
+/** How many places lie below each one. Four are as quick to compare as two, and halve the moves. */
+const CHILDREN = 4;
+const UNLISTED = -1;
+
+/** Where an item is in one schedule. The item keeps its entry, which spares a lookup in a large map. */
+export class Entry<T> {
   readonly item: T;
-  index: number;
+  index: number = UNLISTED;
+
+  constructor(item: T) {
+    this.item = item;
+  }
 }
 
 export class Schedule<T> {
   readonly #heap: Entry<T>[] = [];
   /** The time of each place in the heap. Side by side, they are compared without a visit to their entries. */
   readonly #times: number[] = [];
-  readonly #entries = new Map<T, Entry<T>>();
 
   /** The earliest time; `Infinity` without items. */
   get firstAt(): number {
     return this.#timeAt(0);
   }
 
-  set(item: T, at: number): void {
-    let entry = this.#entries.get(item);
-    if (!entry) {
-      entry = { item, index: this.#heap.length };
-      this.#entries.set(item, entry);
-    }
-    this.#settle(entry, entry.index, at);
+  set(entry: Entry<T>, at: number): void {
+    this.#settle(entry, entry.index === UNLISTED ? this.#heap.length : entry.index, at);
   }
 
-  delete(item: T): void {
-    const entry = this.#entries.get(item);
-    if (!entry) return;
-    this.#entries.delete(item);
+  delete(entry: Entry<T>): void {
+    const { index } = entry;
+    if (index === UNLISTED) return;
+    entry.index = UNLISTED;
     const last = this.#heap.pop();
     const at = this.#times.pop() ?? Infinity;
-    if (last && last !== entry) this.#settle(last, entry.index, at);
+    if (last && last !== entry) this.#settle(last, index, at);
   }
 
   /** Returns the items whose time is `limit` or earlier, in no order. */
   upTo(limit: number): T[] {
     const items: T[] = [];
     const visit = (index: number): void => {
-      const entry = this.#heap[index];
-      if (!entry || this.#timeAt(index) > limit) return;
-      items.push(entry.item);
-      visit(2 * index + 1);
-      visit(2 * index + 2);
+      if (index >= this.#heap.length || this.#timeAt(index) > limit) return;
+      items.push((this.#heap[index] as Entry<T>).item);
+      for (let child = 1; child <= CHILDREN; child++) visit(CHILDREN * index + child);
     };
     visit(0);
     return items;
@@ -56,16 +57,24 @@ export class Schedule<T> {
   #settle(entry: Entry<T>, start: number, at: number): void {
     let free = start;
     for (;;) {
-      const parent = (free - 1) >> 1;
-      const left = 2 * free + 1;
-      const child = this.#timeAt(left + 1) < this.#timeAt(left) ? left + 1 : left;
-      const goesUp = free > 0 && at < this.#timeAt(parent);
-      if (!goesUp && at <= this.#timeAt(child)) break;
-      const next = goesUp ? parent : child;
+      let next = Math.floor((free - 1) / CHILDREN);
+      if (free === 0 || this.#timeAt(next) <= at) {
+        next = this.#earliestChild(free);
+        if (at <= this.#timeAt(next)) break;
+      }
       this.#put(this.#heap[next] as Entry<T>, free, this.#timeAt(next));
       free = next;
     }
     this.#put(entry, free, at);
+  }
+
+  #earliestChild(parent: number): number {
+    const first = CHILDREN * parent + 1;
+    let earliest = first;
+    for (let child = first + 1; child < first + CHILDREN; child++) {
+      if (this.#timeAt(child) < this.#timeAt(earliest)) earliest = child;
+    }
+    return earliest;
   }
 
   #put(entry: Entry<T>, index: number, at: number): void {

@@ -77,6 +77,11 @@ export class Round {
     return this.#current !== undefined;
   }
 
+  /** Whether the answer to a slow try may still come. */
+  get hasLateCalls(): boolean {
+    return this.#lateCalls.length > 0;
+  }
+
   /** Tries the best connection that this round hasn't tried, and where its redirects lead. */
   attempt(cancellation?: Cancellation): Promise<Attempt> {
     const start = (resolve: (attempt: Attempt) => void) => {
