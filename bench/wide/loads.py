@@ -89,7 +89,8 @@ class Holding(Load):
 
     def warm_up(self, system: Running, at: str) -> None:
         system.driver(self.language, at).ask(f"hold {self.work} {self.count}")
-        time.sleep(1)
+        # The first renewals also pay for compiling their code, and for collecting the garbage of the acquires.
+        time.sleep(HELD_TTL_SECONDS)
 
     def run(self, system: Running, at: str, seconds: float) -> Done:
         pid, leases = system.driver(self.language, at).process.pid, system.metric("kunci_leases")
