@@ -293,7 +293,7 @@ mod tests {
         root.build();
         let mut commands: Vec<_> = root.get_subcommands().map(clap::Command::get_name).collect();
         let mut grouped: Vec<_> =
-            overview::GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
+            overview::BY_TASK.iter().flat_map(|(_, names)| names.iter().copied()).chain(overview::DAILY).collect();
         commands.sort_unstable();
         grouped.sort_unstable();
         assert_eq!(grouped, commands);
@@ -304,11 +304,11 @@ mod tests {
     }
 
     #[test]
-    fn the_help_shows_an_example_before_the_groups() {
+    fn the_help_fits_a_screen_and_shows_an_example_before_the_commands() {
         let help = message("kunci --help");
-        let (before, groups) = help.split_once("\nCommands for locks:\n  exec ").unwrap();
+        let (before, groups) = help.split_once("\nCommands of daily use:\n  exec ").unwrap();
         assert!(before.contains("  kunci exec ") && groups.contains("--version"), "{help}");
-        assert!(help.lines().all(|line| line.chars().count() <= 100), "{help}");
+        assert!(help.lines().count() <= 24 && help.lines().all(|line| line.chars().count() <= 100), "{help}");
     }
 
     #[test]

@@ -89,9 +89,7 @@ fn the_settings_page_has_every_setting() {
 #[test]
 fn the_command_line_page_lists_every_command() {
     let help = kunci("--help").unwrap();
-    let groups = help.split("\n\n").filter(|section| section.starts_with("Commands"));
-    let lines = groups.flat_map(|group| group.lines().skip(1));
-    let commands: BTreeSet<_> = lines.filter_map(|line| line.split_whitespace().next()).collect();
+    let commands: BTreeSet<_> = kunci_harness::listed_commands(&help).into_iter().collect();
 
     let page = include_str!("../../../docs/command-line.md");
     let list = page.split("\n\n").find(|paragraph| paragraph.starts_with("- ")).unwrap();

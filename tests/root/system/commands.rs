@@ -9,10 +9,7 @@ pub(crate) fn help(command: &[String]) -> String {
 /// All commands below this one that have no subcommands, each as its words after `kunci`.
 pub(crate) fn verbs(above: &[String]) -> Vec<Vec<String>> {
     let help = help(above);
-    let listed = help.split("\n\n").filter(|section| section.starts_with("Commands")).flat_map(str::lines);
-    // The next line of a wrapped description is indented further.
-    let names = listed.filter(|line| line.starts_with("  ") && !line.starts_with("   "));
-    let names = names.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
+    let names = kunci_harness::listed_commands(&help).into_iter().filter(|name| *name != "help");
     let below: Vec<Vec<String>> = names.map(|name| [above, &[name.to_owned()]].concat()).collect();
     if below.is_empty() { vec![above.to_vec()] } else { below.iter().flat_map(|verb| verbs(verb)).collect() }
 }

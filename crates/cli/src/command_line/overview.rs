@@ -1,4 +1,4 @@
-//! Lays out `kunci --help`: an example, and the commands in groups, which clap can't do by itself.
+//! Lays out `kunci --help` on one screen: an example, the commands of daily use, and the names of the others by task.
 
 use clap::Command;
 
@@ -7,56 +7,34 @@ const EXAMPLE: &str =
   kunci exec nightly -- ./job.sh    in another terminal: run a job under the lock `nightly`
 ";
 
-/// The headings with their commands. Tools find the lists by the word `Commands` at the start of a heading.
-pub(crate) const GROUPS: [(&str, &[&str]); 7] = [
-    (
-        "Commands for locks",
-        &["exec", "guard", "elect", "acquire", "renew", "release", "transfer", "cancel", "fence"],
-    ),
-    (
-        "Commands for inspection",
-        &["status", "ls", "queue", "jobs", "sessions", "history", "watch", "top", "audit"],
-    ),
-    ("Commands for operators", &["force-release", "close", "open", "closures", "policy", "doctor"]),
-    (
-        "Commands for nodes and clusters",
-        &[
-            "server",
-            "config",
-            "cluster",
-            "cells",
-            "backup",
-            "import",
-            "token-floor",
-            "repair",
-            "ready",
-            "live",
-        ],
-    ),
-    ("Commands for security", &["cert", "access", "apply", "export", "login", "logout", "whoami"]),
-    ("Commands for development", &["dev-cluster", "test-server", "bench"]),
-    ("Commands for help", &["completions", "man", "help"]),
+pub(crate) const DAILY: [&str; 5] = ["exec", "status", "ls", "jobs", "force-release"];
+
+pub(crate) const BY_TASK: [(&str, &[&str]); 6] = [
+    ("Hold locks", &["acquire", "renew", "release", "transfer", "cancel", "elect", "guard", "fence"]),
+    ("Inspect", &["queue", "sessions", "history", "watch", "top", "audit", "doctor"]),
+    ("Maintain", &["close", "open", "closures", "policy", "backup", "import", "token-floor", "repair"]),
+    ("Run nodes", &["server", "config", "cluster", "cells", "ready", "live"]),
+    ("Secure", &["cert", "access", "apply", "export", "login", "logout", "whoami"]),
+    ("Develop", &["dev-cluster", "test-server", "bench", "completions", "man", "help"]),
 ];
 
-/// The description of the command `help`, which clap adds only when it parses.
-const HELP_ABOUT: &str = "Print the help of a command";
-
-/// Replaces the help of the root command. Descriptions aren't wrapped, so each must fit its line.
+/// Replaces the help of the root command. Tools find the lists by the word `Commands` at the start of a heading.
 pub(crate) fn with_grouped_help(root: Command) -> Command {
     let (header, literal) = (*root.get_styles().get_header(), *root.get_styles().get_literal());
     let mut lines = vec![
         "{about}\n".to_owned(),
         format!("{header}Example:{header:#}\n{EXAMPLE}"),
-        "{usage-heading} {usage}".to_owned(),
+        "{usage-heading} {usage}\n".to_owned(),
+        format!("{header}Commands of daily use:{header:#}"),
     ];
-    for (heading, names) in GROUPS {
-        lines.push(format!("\n{header}{heading}:{header:#}"));
-        for name in names {
-            let about = root.find_subcommand(name).and_then(Command::get_about);
-            let about = about.map_or_else(|| HELP_ABOUT.to_owned(), ToString::to_string);
-            lines.push(format!("  {literal}{name:13}{literal:#}  {about}"));
-        }
+    for name in DAILY {
+        let about = root.find_subcommand(name).and_then(Command::get_about).cloned().unwrap_or_default();
+        lines.push(format!("  {literal}{name:13}{literal:#}  {about}"));
     }
-    lines.push(format!("\n{header}Options:{header:#}\n{{options}}"));
+    lines.push(format!("\n{header}Commands by task:{header:#}"));
+    for (task, names) in BY_TASK {
+        lines.push(format!("  {:13}  {literal}{}{literal:#}", format!("{task}:"), names.join(", ")));
+    }
+    lines.push("\n`kunci COMMAND --help` explains a command, and `kunci --version` names the release.".to_owned());
     root.help_template(lines.join("\n"))
 }

@@ -45,11 +45,14 @@ fn help(kunci: &Path, words: &[&str]) -> anyhow::Result<String> {
     run::captured(command)
 }
 
-/// The names below each heading such as `Commands:` or `Commands for locks:`.
+/// The names below each heading such as `Commands:`. Below `Commands by task:`, a line has a task and several names.
 fn commands(help: &str) -> Vec<&str> {
-    let lists = help.split("\n\n").filter(|section| section.starts_with("Commands"));
+    let (described, by_task) = help.split_once("\nCommands by task:\n").unwrap_or((help, ""));
+    let lists = described.split("\n\n").filter(|section| section.starts_with("Commands"));
     let names =
         lists.flat_map(|list| list.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next()));
+    let of_tasks = by_task.lines().map_while(|line| line.split_once(':'));
+    let names = names.chain(of_tasks.flat_map(|(_, names)| names.split(',').map(str::trim)));
     names.filter(|name| !matches!(*name, "" | "help")).collect()
 }
 
@@ -59,7 +62,7 @@ mod tests {
 
     #[test]
     fn neither_a_wrapped_line_nor_an_option_nor_help_is_a_command() {
-        let help = "Commands:\n  save  Save it\n        to a file\n\nCommands for files:\n  ls    List\n  help  Print\n\nOptions:\n  -h  Help\n";
+        let help = "Commands:\n  save  Save it\n        to a file\n\nCommands by task:\n  See files:  ls, help\n\nOptions:\n  -h  Help\n";
 
         assert_eq!(commands(help), ["save", "ls"]);
         assert_eq!(commands("Options:\n  -h  Help\n"), [""; 0]);
