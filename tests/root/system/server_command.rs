@@ -82,7 +82,7 @@ fn an_empty_directory_beyond_loopback_forms_nothing_and_waits_to_be_told() {
     // Clients use loopback, for the test's sake; the address for peers makes it a node that others can reach.
     let mut node = server(directory.path(), "--without-tls --peer 0.0.0.0:0");
     node.until_said("doesn't form a cluster by itself, since other machines can reach it");
-    let http = address_after(&node, "kunci cluster init --endpoints ");
+    let http = address_after(&node, "kunci cluster form --admin-token-file FILE --endpoints ");
 
     let get = |path: &str| {
         answer(request(http, &format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")))
@@ -296,7 +296,7 @@ fn a_certificate_that_is_not_accepted_is_told_with_what_to_do() {
 fn an_access_token_is_drawn_shown_once_replaced_and_kept_from_commands() {
     let directory = tempdir();
     let node = server(directory.path(), "--wait-for-cluster");
-    let address = address_after(&node, "kunci cluster init --endpoints ");
+    let address = address_after(&node, "kunci cluster form --admin-token-file FILE --endpoints ");
     let kunci = |arguments: &str, token: &str| {
         let home = directory.path().display();
         let environment =

@@ -76,8 +76,8 @@ fn check_founder(
         return Err(shared.refuse(Problem::new(Code::Unauthenticated, detail)));
     }
     if !has_admin_token {
-        let text = "other machines can reach this node: send the first access token, as `kunci cluster init` does, or start it \
-                    with --without-access";
+        let text = "other machines can reach this node: send the first access token, as \
+                    `kunci cluster form --admin-token-file FILE` does, or start it with --without-access";
         return Err(shared.refuse(Invalid::Value { field: "adminToken".to_owned(), text: text.to_owned() }));
     }
     Ok(())

@@ -154,7 +154,8 @@ impl Beginning<'_> {
         if self.config.replication.name() == ReplicationMode::Priority {
             return info!(
                 "data directory {} is empty: this node waits until the leader among its peers takes it in. Only if none of them \
-                 has ever had a cluster, form one at any one node: kunci cluster init --endpoints {address}",
+                 has ever had a cluster, form one at any one node: \
+                 kunci cluster form --admin-token-file FILE --endpoints {address}",
                 self.config.data.display()
             );
         }
@@ -167,8 +168,8 @@ impl Beginning<'_> {
         }
         info!(
             "data directory {} is empty, and this node doesn't form a cluster by itself{}: it waits. If other nodes have a \
-             cluster, take it in: kunci cluster add {} --endpoints <a member>. Only if all nodes are new, form one: \
-             kunci cluster init --endpoints {address}",
+             cluster, take it in: kunci cluster add {} --endpoints <a member>. Only if all nodes are new, form one, and name \
+             all of them: kunci cluster form --admin-token-file FILE --endpoints {address}",
             self.config.data.display(),
             if self.founding == Founding::WhenAsked { "" } else { ", since other machines can reach it" },
             self.config.member.peer

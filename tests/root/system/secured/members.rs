@@ -30,11 +30,10 @@ fn start_empty(site: &mut Site, host: &str) {
 fn new_nodes_get_a_cluster_as_they_advise() {
     let mut site = Site::started("forming");
     let new = site.until_says("kunci cluster status --access-token-file node.token", "no cluster yet");
-    let formed =
-        site.follow(&new, "kunci cluster init --endpoints db1:7400 --access-token-file node.token >first");
-    site.done("sed -n 's/^access token of admin: //p' first >admin.token");
-    site.advised(&site.until_says("kunci doctor --endpoints db1:7400", "has 1 voter"), "kunci cluster add");
-    site.follow(&formed, "kunci cluster add db2:7401 --endpoints db1:7400");
+    let form = "kunci cluster form --access-token-file node.token --admin-token-file admin.token";
+    site.follow(&new, &format!("{form} --endpoints db1:7400"));
+    let alone = site.until_says("kunci doctor --endpoints db1:7400", "has 1 voter");
+    site.follow(&alone, "kunci cluster add db2:7401 --endpoints db1:7400");
     site.follow(&new, "kunci cluster join db1:7400 --endpoints db3:7400");
     site.until_healthy(3);
     has(&site.follow(&messages("compat/src/zookeeper/request.rs"), "kunci cluster 2>&1 | cat"), "remove");
@@ -43,16 +42,14 @@ fn new_nodes_get_a_cluster_as_they_advise() {
         lose_data(&mut site, host);
     }
     HOSTS.iter().for_each(|host| start_empty(&mut site, host));
-    let form = "kunci cluster form --access-token-file node.token --admin-token-file admin.token";
     site.follow(&site.finding("this node belongs to no cluster\n"), form);
     site.until_cured("no cluster");
 
     site.nodes.clear();
     lose_data(&mut site, "db1");
     start_empty(&mut site, "db1");
-    let floor = "kunci cluster init --token-floor 2000000000000000 --endpoints db1:7400 --access-token-file node.token >first";
-    site.follow(&messages("cli/src/commands/fence/cluster.rs"), floor);
-    site.done("sed -n 's/^access token of admin: //p' first >admin.token");
+    let floor = format!("{form} --token-floor 2000000000000000 --endpoints db1:7400");
+    site.follow(&messages("cli/src/commands/fence/cluster.rs"), &floor);
     assert!(site.json("kunci acquire a")["fencingToken"].as_u64().unwrap() > 2_000_000_000_000_000);
 }
 

@@ -12,15 +12,11 @@ use std::time::Duration;
 const STORY: &str = "\
 A cluster of three, each node started as `kunci server --wait-for-cluster …` on its own machine:
   kunci cluster form --endpoints a:7400,b:7400,c:7400 --admin-token-file admin.token
-Or step by step:
-  kunci cluster init --endpoints a:7400       a is the only member; prints your access token
-  kunci login --endpoints a:7400              keep that token
-  kunci cluster add b:7401 --endpoints a:7400
-  kunci cluster add c:7401 --endpoints a:7400
-  kunci cluster status --endpoints a:7400
+To add a node later, start it in the same way:
+  kunci cluster add d:7401 --endpoints a:7400
 A new node is a learner, which only copies the log, until it has caught up. Then it becomes a
 voter. Only one membership change runs at a time.
-Nodes with --replication priority need only `form` or `init`, because --peers names the members.
+Nodes with --replication priority need no `add`, because --peers names the members.
 `kunci dev-cluster` does all this on one machine.";
 
 /// `kunci cluster`.

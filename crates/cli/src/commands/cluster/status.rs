@@ -76,7 +76,7 @@ fn title(cluster: &ClusterBody) -> String {
         };
         return format!(
             "this node belongs to no cluster yet: if other nodes have one, {joining}; only if all nodes are new, form one with \
-             `kunci cluster init`"
+             `kunci cluster form --admin-token-file FILE`"
         );
     };
     let leader = match cluster.leader {
@@ -154,6 +154,6 @@ pub(super) mod tests {
     #[test]
     fn a_node_of_no_cluster_says_how_it_gets_one() {
         let body = ClusterBody { cluster_id: None, leader: None, ..cluster(Vec::new()) };
-        assert!(human_form(&body, &[]).contains("`kunci cluster init`"));
+        assert!(human_form(&body, &[]).contains("`kunci cluster form "));
     }
 }

@@ -59,7 +59,8 @@ impl ClusterRevision {
             format!(
                 "token {kept} is kept, and the cluster has given out none above {revision}: the fence remembers another \
                  cluster, and refuses this one's holders; run `kunci token-floor {kept}`, form this one anew with \
-                 `kunci cluster init --token-floor {kept}`, or let the fence forget (docs/fencing.md#a-cluster-that-was-formed-anew)"
+                 `kunci cluster form --admin-token-file FILE --token-floor {kept}`, or let the fence forget \
+                 (docs/fencing.md#a-cluster-that-was-formed-anew)"
             )
         })
     }
