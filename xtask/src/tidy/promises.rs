@@ -1,4 +1,4 @@
-//! Checks that each promise of docs/guarantees.md names a test, and that CI runs every test that the page names.
+//! Checks that each promise of contributing/evidence.md names a test, and that CI runs every test that the page names.
 //!
 //! The tests that two other pages name only have to exist.
 
@@ -6,7 +6,7 @@ use super::{Finding, enabled};
 use crate::ci;
 use crate::repo::TextFile;
 
-const GUARANTEES: &str = "docs/guarantees.md";
+const GUARANTEES: &str = "contributing/evidence.md";
 
 /// The pages, each with a number of tests that it exceeds. Fewer would mean that links have a form that isn't checked.
 const PAGES: [(&str, usize); 3] = [(GUARANTEES, 70), ("docs/clients.md", 30), ("docs/security.md", 8)];
