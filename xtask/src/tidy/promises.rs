@@ -1,15 +1,16 @@
 //! Checks that each promise of contributing/evidence.md names a test, and that CI runs every test that the page names.
 //!
-//! The tests that two other pages name only have to exist.
+//! The tests that contributing/tests-by-topic.md names only have to exist.
 
 use super::{Finding, enabled};
 use crate::ci;
 use crate::repo::TextFile;
 
-const GUARANTEES: &str = "contributing/evidence.md";
+const GUARANTEES: &str = "docs/guarantees.md";
+const EVIDENCE: &str = "contributing/evidence.md";
 
 /// The pages, each with a number of tests that it exceeds. Fewer would mean that links have a form that isn't checked.
-const PAGES: [(&str, usize); 3] = [(GUARANTEES, 70), ("docs/clients.md", 30), ("docs/security.md", 8)];
+const PAGES: [(&str, usize); 2] = [(EVIDENCE, 70), ("contributing/tests-by-topic.md", 38)];
 
 /// The promises that other pages and the code refer to.
 const NUMBERED: &str = "S1 S2 S3 S4 S5 S6 S7 S8 S9 S10 S11 L1 L2 L3 L4";
@@ -39,8 +40,11 @@ pub(super) fn findings(files: &[TextFile]) -> Vec<Finding> {
         if count <= count_min {
             found.push((1, format!("only {count} tests are named: link each as [`name`](../file.rs)")));
         }
-        if path == GUARANTEES {
+        if path == EVIDENCE {
             found.extend(untested(&page.text));
+            let promised = files.iter().filter(|file| file.path == GUARANTEES).flat_map(|file| file.text.lines());
+            let lacking = promised.filter(|line| line.starts_with("##") && !page.text.lines().any(|own| own == *line));
+            found.extend(lacking.map(|heading| (1, format!("add the section `{heading}` of {GUARANTEES}"))));
             let lacks = |id: &&str| page.text.matches(&format!("\n### {id} ")).count() != 1;
             found.extend(NUMBERED.split(' ').filter(lacks).map(|id| (1, format!("give {id} one section"))));
         }
@@ -90,7 +94,7 @@ fn bad_links(page: &TextFile, files: &[TextFile]) -> Vec<(usize, String)> {
         for (name, path) in named_tests(line) {
             match check_run_by_ci(name, &path, files) {
                 None => found.push((number, format!("{path} has no test `{name}`: correct the link"))),
-                Some(Err(why)) if page.path == GUARANTEES => {
+                Some(Err(why)) if page.path == EVIDENCE => {
                     found.push((
                         number,
                         format!("CI doesn't run `{name}`, since {why}: change that, or name another test"),
@@ -162,7 +166,7 @@ mod tests {
             ("cargo xtask sim", "README.md", None),
             ("cargo xtask fuzz", "README.md", Some("CI doesn't run")),
         ] {
-            let found = bad_links(&file(GUARANTEES, &format!("[`{name}`](../{path})")), &files);
+            let found = bad_links(&file(EVIDENCE, &format!("[`{name}`](../{path})")), &files);
             assert_eq!(found.is_empty(), expected.is_none(), "{name}: {found:?}");
             assert!(found.iter().all(|(_, text)| text.contains(expected.unwrap())), "{name}: {found:?}");
         }

@@ -36,7 +36,7 @@
 {{- $claim = or $claim (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-%d" $name (add1 .))) }}
 {{- end }}
 {{- if not $claim }}
-{{- fail (printf "cluster %s was formed here and its volumes are gone, so a new cluster could repeat its fencing tokens; set restore.file, or allow a new cluster with: kubectl --namespace %s delete configmap/%s-formed" . $namespace $name) }}
+{{- fail (printf "cluster %s was formed here and its volumes are gone, so a new cluster would know none of its holders; set restore.file, or allow a new cluster with: kubectl --namespace %s delete configmap/%s-formed" . $namespace $name) }}
 {{- end }}
 {{- end }}
 {{- end }}

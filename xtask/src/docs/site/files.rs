@@ -18,15 +18,31 @@ const STYLE: &str = ":root { color-scheme: light dark } body { font: 16px/1.5 sa
 /// Adds to `site` what its pages link to, and points those links at it. What doesn't exist is left for the check.
 pub(super) fn add_linked(repo: &Repo, texts: &Texts, site: &Path) -> anyhow::Result<()> {
     let mut added = Texts::new();
-    for (from, page) in html::pages(site)? {
-        for image in html::targets(&page, "src").filter_map(|target| resolve(&from, target)) {
+    let pages = html::pages(site)?;
+    for (from, page) in &pages {
+        let page = with_sources_of_other_pages(from, page, &pages, texts);
+        for image in html::targets(&page, "src").filter_map(|target| resolve(from, target)) {
             if let Ok(bytes) = fs::read(repo.root().join(&image)) {
                 write(&site.join(image), bytes)?;
             }
         }
-        write(&site.join(&from), relinked(&from, &page, texts, &mut added))?;
+        write(&site.join(from), relinked(from, &page, texts, &mut added))?;
     }
     added.iter().try_for_each(|(path, text)| write(&site.join(path), text))
+}
+
+/// mdBook takes every link to Markdown for one to a chapter. The pages for contributors are none, so they are linked as files.
+fn with_sources_of_other_pages(from: &str, page: &str, chapters: &Texts, texts: &Texts) -> String {
+    let mut changed = page.to_owned();
+    for target in html::targets(page, "href") {
+        let file = target.split('#').next().unwrap_or_default();
+        let source = file.strip_suffix(".html").map(|stem| format!("{stem}.md"));
+        let is_in = |all: &Texts, file: &str| resolve(from, file).is_some_and(|path| all.contains_key(&path));
+        if let Some(source) = source.filter(|source| !is_in(chapters, file) && is_in(texts, source)) {
+            changed = changed.replace(&format!(" href=\"{target}\""), &format!(" href=\"{source}\""));
+        }
+    }
+    changed
 }
 
 /// The page with its links to files and directories changed; what they now lead to is put into `added`.

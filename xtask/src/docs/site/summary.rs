@@ -1,4 +1,4 @@
-//! Reads the site's table of contents, and checks that no page of `docs/` or `contributing/` is left out.
+//! Reads the site's table of contents, and checks that no page of `docs/` is left out.
 
 use super::Texts;
 use super::resolve;
@@ -6,8 +6,8 @@ use anyhow::Context;
 use std::fmt;
 
 const SUMMARY: &str = "docs/SUMMARY.md";
-/// Every page in these directories must be a chapter.
-const DIRECTORIES: [&str; 2] = ["docs/", "contributing/"];
+/// Every page in this directory must be a chapter.
+const DIRECTORY: &str = "docs/";
 
 /// The lines of `SUMMARY.md`, with paths from the root of the repository.
 pub(super) struct Summary(Vec<SummaryLine>);
@@ -49,11 +49,11 @@ impl Summary {
         })
     }
 
-    /// Chapters without a file, and pages in [`DIRECTORIES`] that are no chapter.
+    /// Chapters without a file, and pages in [`DIRECTORY`] that are no chapter.
     pub(super) fn faults(&self, texts: &Texts) -> Vec<String> {
         let absent = self.paths().filter(|path| !texts.contains_key(*path));
         let absent = absent.map(|path| format!("{path} is listed, and doesn't exist"));
-        let is_page = |path: &str| DIRECTORIES.iter().any(|at| path.starts_with(at)) && path.ends_with(".md");
+        let is_page = |path: &str| path.starts_with(DIRECTORY) && path.ends_with(".md");
         let pages = texts.keys().filter(|path| is_page(path));
         let unlisted = pages.filter(|page| *page != SUMMARY && !self.paths().any(|path| path == *page));
         let unlisted = unlisted.map(|page| format!("{page} isn't listed: add it to {SUMMARY}"));

@@ -39,7 +39,7 @@ impl FormedRecord {
         let Some(cluster_id) = &self.cluster_id else { return Ok(()) };
         let text = format!(
             "all nodes are empty, but the ConfigMap {} records that cluster {cluster_id} was formed here, and a new cluster \
-             would repeat its fencing tokens; see \"Restore\" in docs/kubernetes.md",
+             would know none of its holders; see \"Restore\" in docs/kubernetes.md",
             self.config_map
         );
         Err(Failure::new(Exit::Refused, text))
