@@ -292,8 +292,11 @@ mod tests {
         let mut root = Cli::command();
         root.build();
         let mut commands: Vec<_> = root.get_subcommands().map(clap::Command::get_name).collect();
-        let mut grouped: Vec<_> =
-            overview::BY_TASK.iter().flat_map(|(_, names)| names.iter().copied()).chain(overview::DAILY).collect();
+        let mut grouped: Vec<_> = overview::BY_TASK
+            .iter()
+            .flat_map(|(_, names)| names.iter().copied())
+            .chain(overview::DAILY)
+            .collect();
         commands.sort_unstable();
         grouped.sort_unstable();
         assert_eq!(grouped, commands);

@@ -42,8 +42,10 @@ pub(super) fn findings(files: &[TextFile]) -> Vec<Finding> {
         }
         if path == EVIDENCE {
             found.extend(untested(&page.text));
-            let promised = files.iter().filter(|file| file.path == GUARANTEES).flat_map(|file| file.text.lines());
-            let lacking = promised.filter(|line| line.starts_with("##") && !page.text.lines().any(|own| own == *line));
+            let promised =
+                files.iter().filter(|file| file.path == GUARANTEES).flat_map(|file| file.text.lines());
+            let lacking =
+                promised.filter(|line| line.starts_with("##") && !page.text.lines().any(|own| own == *line));
             found.extend(lacking.map(|heading| (1, format!("add the section `{heading}` of {GUARANTEES}"))));
             let lacks = |id: &&str| page.text.matches(&format!("\n### {id} ")).count() != 1;
             found.extend(NUMBERED.split(' ').filter(lacks).map(|id| (1, format!("give {id} one section"))));

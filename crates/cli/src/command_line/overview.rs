@@ -35,6 +35,8 @@ pub(crate) fn with_grouped_help(root: Command) -> Command {
     for (task, names) in BY_TASK {
         lines.push(format!("  {:13}  {literal}{}{literal:#}", format!("{task}:"), names.join(", ")));
     }
-    lines.push("\n`kunci COMMAND --help` explains a command, and `kunci --version` names the release.".to_owned());
+    lines.push(
+        "\n`kunci COMMAND --help` explains a command, and `kunci --version` names the release.".to_owned(),
+    );
     root.help_template(lines.join("\n"))
 }

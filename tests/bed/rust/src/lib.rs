@@ -101,9 +101,11 @@ pub fn program() -> &'static str {
 /// The commands that a help lists. Below `Commands by task:`, a line has a task and several names.
 pub fn listed_commands(help: &str) -> Vec<&str> {
     let (described, by_task) = help.split_once("\nCommands by task:\n").unwrap_or((help, ""));
-    let lines = described.split("\n\n").filter(|section| section.starts_with("Commands")).flat_map(str::lines);
+    let lines =
+        described.split("\n\n").filter(|section| section.starts_with("Commands")).flat_map(str::lines);
     // The next line of a wrapped description is indented further.
-    let names = lines.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).filter(|name| !name.is_empty());
+    let names =
+        lines.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).filter(|name| !name.is_empty());
     let of_tasks = by_task.lines().map_while(|line| line.split_once(':'));
     names.chain(of_tasks.flat_map(|(_, names)| names.split(',').map(str::trim))).collect()
 }
