@@ -39,7 +39,7 @@ func TestConnectFailsUntilOnlyOneClusterAnswers(t *testing.T) {
 	equal(t, lock.Release(), nil)
 }
 
-func TestAClientMovesToNoClusterUntilOnlyOneAnswers(t *testing.T) {
+func TestAClientMovesToNoClusterUntilMostEndpointsLeadToIt(t *testing.T) {
 	t.Parallel()
 	one, two, dead := startNode(t, usual), startNode(t, usual), startNode(t, usual)
 	client := one.client(kunci.Config{Endpoints: []string{two.address, dead.address}})
@@ -61,6 +61,10 @@ func TestAClientMovesToNoClusterUntilOnlyOneAnswers(t *testing.T) {
 	equal(t, len(one.got("A"))+len(two.got("A")), 0)
 
 	two.follow(script{"H": hangUp})
+	eventually(t, "the lone node is refused", func() bool { return strings.Contains(fmt.Sprint(try()), "until now most") })
+	equal(t, len(one.got("A")), 0)
+
+	two.follow(ofCluster("one"))
 	eventually(t, "the client has the lock", func() bool { return try() == nil })
 	equal(t, client.ClusterID(), "one")
 }

@@ -69,3 +69,17 @@ async fn a_client_does_not_move_to_a_cluster_that_only_one_address_has_become() 
 
     assert_eq!(client.cluster_id().as_deref(), Some("one"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_outvoted_node_grants_nothing_while_the_others_are_down() {
+    let nodes = nodes_of(["stray", "one", "one"]);
+    let client = nodes.builder().connect([A, B, C]).await.unwrap();
+    nodes.0[1].kill(B);
+    nodes.0[2].kill(C);
+    sleep(Duration::from_secs(10)).await;
+
+    let error = client.lock("r").try_acquire().await.unwrap_err().to_string();
+
+    assert!(error.contains("until now most endpoints in cluster one"), "{error}");
+    assert_eq!(nodes.0[0].holder("r"), None);
+}

@@ -96,6 +96,22 @@ def test_a_client_moves_to_no_cluster_while_two_answer(
     assert not any(node.got("A") for node in nodes)
 
 
+def test_an_outvoted_node_grants_nothing_while_the_others_fail(stack: ExitStack) -> None:
+    stray, members = Node(stack, H=STRAY), [Node(stack), Node(stack)]
+    client = client_of(stack, stray.address, *(member.address for member in members)).connect()
+    for member in members:
+        member.answers["H"] = "W H version=3 #0\n"
+        member.connection().shutdown(socket.SHUT_RDWR)
+
+    def is_refused() -> bool:
+        with pytest.raises(Unreachable) as caught:
+            client.try_acquire("r")
+        return "until now most endpoints" in str(caught.value)
+
+    until(is_refused)
+    assert not stray.got("A")
+
+
 def test_cells_of_one_federation_are_related(stack: ExitStack) -> None:
     cells = [Node(stack, H=f"W H version=3 cluster={name} federation=f #0\n") for name in "ab"]
     assert can_lock(client_of(stack, *(cell.address for cell in cells)))

@@ -32,7 +32,7 @@ test("connect fails until only one cluster answers", async (t) => {
   await lock.release();
 });
 
-test("a client moves to no cluster until only one answers", async (t) => {
+test("a client moves to no cluster until most endpoints lead to it", async (t) => {
   const clusters: { id: string | undefined }[] = [{ id: "c1" }, { id: "c1" }, { id: "c1" }];
   const nodes = await Promise.all(clusters.map((cluster) => nodeOf(t, cluster)));
   const client = await connect(t, ...nodes);
@@ -50,6 +50,10 @@ test("a client moves to no cluster until only one answers", async (t) => {
   assert.equal(nodes.flatMap((node) => node.heard("A")).length, 0);
 
   become("one");
+  await until(async () => (await attempt()).includes("until now most endpoints in cluster c1"));
+  assert.equal(nodes.flatMap((node) => node.heard("A")).length, 0);
+
+  become("one", "one");
   await until(async () => (await attempt()) === "granted");
 });
 

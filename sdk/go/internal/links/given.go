@@ -57,24 +57,26 @@ func (all outcomes) areSettled(own outcome) bool {
 	return all.hasMajority(own) || !slices.ContainsFunc(all, func(o outcome) bool { return !o.known })
 }
 
-// objection returns why the client can't take the cluster of own, or nil.
-func (all outcomes) objection(own outcome) error {
-	i := slices.IndexFunc(all, func(o outcome) bool { return o.cluster != "" && !own.isRelated(o) })
+// objection returns why the client can't take the cluster of own, or nil. The last cluster of most addresses objects
+// also while its nodes are down.
+func (all outcomes) objection(own, majority outcome) error {
+	others := append(slices.Clip(all), majority)
+	i := slices.IndexFunc(others, func(o outcome) bool { return o.cluster != "" && !own.isRelated(o) })
 	if i < 0 || all.hasMajority(own) {
 		return nil
 	}
 	return fmt.Errorf("%w: %s is in cluster %s, and %s in cluster %s; give only the nodes of one cluster",
-		errTwoClusters, own.address, own.cluster, all[i].address, all[i].cluster)
+		errTwoClusters, own.address, own.cluster, others[i].address, others[i].cluster)
 }
 
 // explain adds to a failure that no cluster can be taken, which a dead address must not hide.
-func (all outcomes) explain(err error) error {
+func (all outcomes) explain(err error, majority outcome) error {
 	var objection error
 	for _, o := range all {
 		if o.cluster == "" {
 			continue
 		}
-		if objection = all.objection(o); objection == nil {
+		if objection = all.objection(o, majority); objection == nil {
 			break
 		}
 	}
@@ -90,6 +92,9 @@ func (all outcomes) explain(err error) error {
 func (p *Pool) note(latest outcome) {
 	if i := slices.IndexFunc(p.outcomes, func(o outcome) bool { return o.address == latest.address }); i >= 0 {
 		p.outcomes[i] = latest
+		if latest.cluster != "" && p.outcomes.hasMajority(latest) {
+			p.majority, p.majority.address = latest, "until now most endpoints"
+		}
 		close(p.newOutcome)
 		p.newOutcome = make(chan struct{})
 	}
@@ -131,5 +136,5 @@ func (p *Pool) compare(ctx context.Context, own outcome) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return p.outcomes.objection(own)
+	return p.outcomes.objection(own, p.majority)
 }

@@ -56,6 +56,7 @@ type Pool struct {
 	late       int    // answers of the leader that were late in a row
 
 	outcomes   outcomes
+	majority   outcome       // the last one that most given addresses had
 	newOutcome chan struct{} // closed and replaced when one of them is noted
 
 	soonerUntil time.Time // see ReconnectSooner

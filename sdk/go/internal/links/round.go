@@ -331,7 +331,7 @@ func (r *Round) settle(c *call) (Reply, error) {
 func (c *call) noAnswer(err error, maybeSent bool) error {
 	nodeIsUp := !c.finished && !c.overtaken && c.conn != nil && c.conn == c.link.conn &&
 		c.link.health == up && !c.conn.silent && c.conn.heardAt.After(c.began)
-	err = c.round.pool.outcomes.explain(err)
+	err = c.round.pool.outcomes.explain(err, c.round.pool.majority)
 	return &NoAnswerError{err, maybeSent, nodeIsUp, c.link.origin == listed || c.link.ofOtherCell}
 }
 

@@ -16,6 +16,8 @@ type Outcome = Welcome | "failed" | "unknown";
 
 export class GivenAddresses {
   readonly #outcomes: Map<string, Outcome>;
+  /** The last cluster of most addresses, which objects to others also while its nodes are down. */
+  #majority: [string, Welcome][] = [];
   /** Each of these ends its wait if the outcomes allow that. */
   readonly #waits = new Set<() => void>();
 
@@ -36,6 +38,8 @@ export class GivenAddresses {
     if (!this.has(address)) return;
     const hasNoCluster = typeof outcome === "object" && outcome.cluster === undefined;
     this.#outcomes.set(address.text, hasNoCluster ? "failed" : outcome);
+    if (typeof outcome === "object" && this.#hasMajority(outcome))
+      this.#majority = [["until now most endpoints", outcome]];
     for (const check of this.#waits) check();
   }
 
@@ -77,7 +81,8 @@ export class GivenAddresses {
   }
 
   #objection(address: string, welcome: Welcome): string | undefined {
-    const [otherAddress, other] = this.#welcomes.find(([, any]) => !areRelated(welcome, any)) ?? [];
+    const others = [...this.#welcomes, ...this.#majority];
+    const [otherAddress, other] = others.find(([, any]) => !areRelated(welcome, any)) ?? [];
     if (!other || this.#hasMajority(welcome)) return undefined;
     const both = `${address} is in cluster ${welcome.cluster}, and ${otherAddress} in cluster ${other.cluster}`;
     return `${TWO_CLUSTERS}: ${both}; give only the nodes of one cluster`;

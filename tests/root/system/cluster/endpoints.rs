@@ -170,6 +170,7 @@ fn every_command_goes_to_the_cluster_of_most_endpoints() {
     );
 
     has(&kunci("ls").stdout, "job");
+    until_seen("the audit log", || kunci("audit job"), |ran| ran.stdout.contains("granted"));
     let directory = kunci_harness::tempdir();
     has(&kunci(&format!("backup save --json {}/saved", directory.path().display())).stdout, r#""leases":1"#);
     has(&run(&mut nodes.command("status job")).stdout, "me");

@@ -26,6 +26,8 @@ class GivenAddresses:
         self._connect = connect
         self._outcomes: dict[str, wire.Welcome | _NoCluster]
         self._outcomes = dict.fromkeys(addresses, _NoCluster.UNKNOWN)
+        # The last cluster of most addresses, which objects to others also while its nodes are down.
+        self._majority: dict[str, wire.Welcome] = {}
         self._changed = asyncio.Event()
 
     def __contains__(self, address: str) -> bool:
@@ -54,7 +56,7 @@ class GivenAddresses:
         """Returns why the client can't take the welcome's cluster, if there is a reason."""
         if self._has_majority(welcome):
             return None
-        for other_address, other in self._welcomes().items():
+        for other_address, other in (self._welcomes() | self._majority).items():
             if not _are_related(welcome, other):
                 return (
                     f"{_TWO_CLUSTERS}: {address} is in cluster {welcome.cluster}, and "
@@ -73,6 +75,8 @@ class GivenAddresses:
     def _note(self, address: str, outcome: wire.Welcome | _NoCluster) -> None:
         if address in self._outcomes:
             self._outcomes[address] = outcome
+            if isinstance(outcome, wire.Welcome) and self._has_majority(outcome):
+                self._majority = {"until now most endpoints": outcome}
             self._changed.set()
 
     def _welcomes(self) -> dict[str, wire.Welcome]:

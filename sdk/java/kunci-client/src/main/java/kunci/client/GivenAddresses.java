@@ -31,6 +31,9 @@ final class GivenAddresses {
 
   private final Map<Loop.Timer, Answer.Welcome> waits = new LinkedHashMap<>();
 
+  /** The last cluster of most addresses, which objects to others also while its nodes are down. */
+  private Map<String, Answer.Welcome> majority = Map.of();
+
   GivenAddresses(List<Endpoint> addresses) {
     all = Set.copyOf(addresses);
     unknown = new HashSet<>(all);
@@ -47,6 +50,9 @@ final class GivenAddresses {
   void welcomed(Endpoint address, Answer.Welcome welcome) {
     if (contains(address) && welcome.cluster().isPresent()) {
       welcomes.put(address, welcome);
+      if (hasMajority(welcome)) {
+        majority = Map.of("until now most endpoints", welcome);
+      }
       tried(address);
     } else {
       failed(address);
@@ -86,7 +92,9 @@ final class GivenAddresses {
     if (hasMajority(welcome)) {
       return Optional.empty();
     }
-    return welcomes.entrySet().stream()
+    Map<Object, Answer.Welcome> others = new LinkedHashMap<>(welcomes);
+    others.putAll(majority);
+    return others.entrySet().stream()
         .filter(other -> !areRelated(welcome, other.getValue()))
         .findFirst()
         .map(

@@ -55,6 +55,23 @@ class TwoClustersTest {
   }
 
   @Test
+  void aClientStaysWithTheClusterOfMostEndpointsWhileItsNodesFail() throws Exception {
+    var isSplit = new AtomicBoolean();
+    try (FakeNode stray = leavingFor("stray", isSplit);
+        FakeNode empty =
+            new FakeNode(line -> isSplit.get() ? "W H version=3" : FakeNode.usual(line));
+        Client client = Client.connect(stray.endpoint(), empty.endpoint())) {
+      eventually(() -> stray.answered != null && empty.answered != null);
+      isSplit.set(true);
+      stray.sockets.forEach(Loop::closeQuietly);
+      empty.sockets.forEach(Loop::closeQuietly);
+      String message =
+          assertThrows(KunciException.class, client.lock("r")::tryAcquire).getMessage();
+      assertTrue(message.contains("until now most endpoints"), message);
+    }
+  }
+
+  @Test
   void cellsOfOneFederationAreRelated() throws Exception {
     try (FakeNode a = welcoming("cluster=a federation=f");
         FakeNode b = welcoming("cluster=b federation=f");
