@@ -125,7 +125,8 @@ def test_persistent_nodes_survive_a_restore(node, logs, stack, kazoo, path, tmp_
         client.create(f"{path}/early", ephemeral=True)
     restored.command("open", "--all")
     name, stat = client.create(f"{path}/n-", ephemeral=True, sequence=True, include_data=True)
-    assert name == f"{path}/n-0000000002"
+    # The number skips a million, and 100 for each second of the backup's age.
+    assert 1_000_002 <= int(name.removeprefix(f"{path}/n-")) < 1_100_000
     assert stat.czxid > lost.czxid
 
 
