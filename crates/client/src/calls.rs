@@ -45,6 +45,7 @@ pub struct Calls {
     client: Client,
     /// The one cell that answers the calls which only HTTP has.
     cell: Option<Arc<str>>,
+    takes_any_cluster: bool,
 }
 
 /// The calls of [`crate::Cluster`], with the bodies of the HTTP API as their answers.
@@ -72,14 +73,25 @@ impl PageRequest {
 impl Calls {
     /// Shares the client's connections, credentials and timeouts.
     pub fn of(client: &Client) -> Self {
-        Self { client: client.clone(), cell: None }
+        Self { client: client.clone(), cell: None, takes_any_cluster: false }
     }
 
     /// The same calls, answered by the cell of this name alone. Acquires, renewals, releases, transfers, cancels and
     /// [`Calls::status`] still go to the owner of their resource.
     #[must_use]
     pub fn in_cell(&self, cell: &str) -> Self {
-        Self { client: self.client.clone(), cell: Some(cell.into()) }
+        Self { cell: Some(cell.into()), ..self.clone() }
+    }
+
+    /// The same calls for a tool that reports addresses of two clusters itself. Any address may answer the calls that only HTTP has.
+    #[must_use]
+    pub fn in_any_cluster(&self) -> Self {
+        Self { takes_any_cluster: true, ..self.clone() }
+    }
+
+    /// The call, limited to the servers that may answer these calls.
+    pub(crate) fn addressed(&self, call: HttpCall) -> HttpCall {
+        HttpCall { takes_any_cluster: self.takes_any_cluster, ..call.in_cell(self.cell.clone()) }
     }
 
     pub(crate) fn context(&self) -> &Arc<ClientContext> {
@@ -96,7 +108,7 @@ impl Calls {
 
     pub(crate) async fn bytes(&self, call: HttpCall) -> Result<Bytes, Error> {
         let body = |decision| if let Decision::Body(body) = decision { Some(body) } else { None };
-        self.ask(&Request::Call(call.in_cell(self.cell.clone())), body).await
+        self.ask(&Request::Call(self.addressed(call)), body).await
     }
 
     pub(crate) async fn call<T: DeserializeOwned>(&self, call: HttpCall) -> Result<T, Error> {
@@ -359,10 +371,6 @@ impl Calls {
     /// [`Refused`](crate::ErrorKind::Refused) with the server's code if it refuses or no server can send a backup,
     /// and [`Unreachable`](crate::ErrorKind::Unreachable) if no server can be reached.
     pub async fn backup(&self) -> Result<BackupStream, Error> {
-        if self.context().servers.len() > 1 {
-            // Any call finds out which cluster the addresses stand for.
-            self.live().await?;
-        }
         let call = HttpCall::get("/backup").in_cell(self.cell.clone());
         self.context().runtime.inside(BackupStream::begin(self.context(), call)).await
     }

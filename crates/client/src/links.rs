@@ -24,14 +24,15 @@ use crate::lease::clock::LeaseClock;
 use crate::lease::state::LeaseEnded;
 use crate::network::call_error::CallError;
 use crate::network::connector::NodeConnector;
-use crate::network::http::{HttpServer, first_alive};
+use crate::network::http::{HttpServer, StreamedBody, first_alive};
+use crate::protocol::http_call::HttpCall;
 use crate::protocol::response::Decision;
 use crate::protocol::wire::Transient;
 use choice::{Candidate, Health, LinkId, choose};
 use cluster_view::ClusterView;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use given::GivenAddresses;
-use kunci_api::wire::Applied;
+use kunci_api::wire::{Applied, Problem};
 use kunci_process::Moment;
 use link::Link;
 use link_status::Source;
@@ -220,6 +221,19 @@ impl Links {
         // Two connections to one address have the same reason.
         let reasons: BTreeSet<Arc<str>> = links.iter().filter_map(|link| link.why()).collect();
         Err(reasons.iter().map(|why| &**why).collect::<Vec<_>>().join("; "))
+    }
+
+    /// As [`HttpServer::stream`], unless the client mustn't take the server's cluster.
+    pub(crate) async fn stream(
+        &self,
+        server: &HttpServer,
+        call: &HttpCall,
+        last_seen: Option<u64>,
+    ) -> Result<Result<StreamedBody, Box<Problem>>, CallError> {
+        // The links find out the clusters of the other servers, so they have to run.
+        drop(self.0.all());
+        over_http::compare(&self.0.cluster_view.given, server).await?;
+        server.stream(call, last_seen).await
     }
 
     /// Whether a node has ever answered the hello of a connection.

@@ -14,6 +14,7 @@ const RIVAL_WITHIN: Duration = Duration::from_secs(1);
 /// The status from the endpoint that knows best. It is that of a node without a cluster only if no endpoint has one, because the
 /// advice to form a cluster would otherwise lead to a second one.
 pub(crate) async fn status(target: &Target, calls: &Calls) -> Result<ClusterBody, Failure> {
+    let calls = calls.in_any_cluster();
     let status = calls.cluster().status().await?;
     let addresses = target.endpoints.addresses();
     if addresses.len() < 2 {

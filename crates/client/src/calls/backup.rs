@@ -21,16 +21,10 @@ impl BackupStream {
     pub(crate) async fn begin(context: &ClientContext, call: HttpCall) -> Result<Self, Error> {
         let began_at = context.clock.now();
         let (silent, others) = context.servers.split_at(first_alive(&context.servers).await);
-        let own =
-            context.http.cluster().filter(|_| context.servers.len() > 1 && !context.http.is_in_federation());
         loop {
             let (mut refused, mut unreached) = (None, String::new());
             for server in others.iter().chain(silent) {
-                match server.stream(&call, None).await {
-                    Ok(Ok(body)) if own.is_some() && body.cluster != own => {
-                        unreached =
-                            format!("{} belongs to another cluster than most endpoints", server.url());
-                    }
+                match context.http.stream(server, &call, None).await {
                     Ok(Ok(body)) => return Ok(Self(body, context.runtime.clone())),
                     Ok(Err(problem)) if problem.code.status() == 503 => refused = Some(problem),
                     Ok(Err(problem)) => return Err(Error::refused(*problem)),

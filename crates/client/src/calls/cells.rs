@@ -27,11 +27,6 @@ impl Calls {
         self.context().cells.home.links.is_in_federation() || self.context().http.is_in_federation()
     }
 
-    /// The call, addressed to the one cell that answers these calls, if there is one.
-    pub(crate) fn in_own_cell(&self, call: HttpCall) -> HttpCall {
-        call.in_cell(self.cell.clone())
-    }
-
     /// The cells, placements and moves of the federation.
     ///
     /// # Errors

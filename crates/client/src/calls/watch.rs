@@ -181,7 +181,7 @@ impl Watch {
         let Some(server) = self.servers.get(self.turn % self.servers.len().max(1)) else {
             return Err(Error::unexpected_response());
         };
-        match server.stream(&call, self.last_seen()).await {
+        match self.context.http.stream(server, &call, self.last_seen()).await {
             Ok(Ok(mut stream)) => {
                 (self.is_interrupted, self.begins_anew) = (false, false);
                 self.cluster = stream.cluster.take().or(self.cluster.take());

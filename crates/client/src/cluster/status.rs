@@ -54,7 +54,7 @@ impl ClusterCalls {
         // The addresses may lead to several cells, and a healthy one mustn't hide the outage of another.
         let cell = best.as_ref().ok().and_then(|first| first.cluster_id.clone());
         let cell = cell.filter(|_| self.0.is_in_federation());
-        let request = Request::Call(self.0.in_own_cell(HttpCall::get("/cluster")));
+        let request = Request::Call(self.0.addressed(HttpCall::get("/cluster")));
         let mut answers = pin!(links.ask_each(&request));
         while StatusWorth::of(&best) < StatusWorth::KnowsLeader
             && let Some((server, decision)) = answers.next().await

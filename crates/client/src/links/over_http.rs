@@ -4,7 +4,7 @@
 
 use super::choice::Health;
 use super::cluster_view::ClusterView;
-use super::given::{NamedCluster, Reached};
+use super::given::{GivenAddresses, NamedCluster, Reached};
 use super::link_request::{LinkOutcome, LinkRequest};
 use super::link_status::LinkStatus;
 use crate::network::call_error::CallError;
@@ -60,36 +60,16 @@ impl HttpLinkTask {
     async fn answer_comparisons(&self) {
         loop {
             self.cluster_view.given.awaited(&self.server.url()).await;
-            drop(self.identify().await);
+            drop(identify(&self.cluster_view.given, &self.server).await);
         }
-    }
-
-    /// HTTP has no welcome, so a call without effect shows the server's cluster.
-    async fn identify(&self) -> Result<Option<NamedCluster>, CallError> {
-        // A response doesn't name its federation, so all cells count as related.
-        let named = self.server.cluster().await.map(|cluster| {
-            cluster
-                .map(|cluster| NamedCluster { id: cluster.id, federation: cluster.is_cell.then(String::new) })
-        });
-        let cluster = named.as_ref().ok().cloned().flatten();
-        self.cluster_view
-            .given
-            .record(&self.server.url(), cluster.map_or(Reached::NoCluster, Reached::Cluster));
-        named
     }
 
     /// Keeps a request from a server whose cluster the client mustn't take.
     async fn confirm_cluster(&self, request: &Request) -> Result<(), CallError> {
-        let given = &self.cluster_view.given;
-        if self.is_confirmed.load(Ordering::Relaxed) || !given.are_several() || request.is_for_diagnosis() {
-            return Ok(());
-        }
-        if let Some(cluster) = Box::pin(self.identify()).await? {
-            given
-                .confirm(&self.server.url(), &cluster)
-                .await
-                .map_err(|why| CallError::NotSent(why.into()))?;
-            self.is_confirmed.store(true, Ordering::Relaxed);
+        let takes_any_cluster = matches!(request, Request::Call(call) if call.takes_any_cluster);
+        if !self.is_confirmed.load(Ordering::Relaxed) && !takes_any_cluster {
+            let is_confirmed = compare(&self.cluster_view.given, &self.server).await?;
+            self.is_confirmed.store(is_confirmed, Ordering::Relaxed);
         }
         Ok(())
     }
@@ -132,6 +112,30 @@ impl HttpLinkTask {
         };
         LinkRequest::answer(reply, outcome);
     }
+}
+
+/// Compares the server's cluster with those of the given addresses. Returns `false` if it has no cluster yet.
+///
+/// # Errors
+/// When the server doesn't answer, or the client mustn't take its cluster.
+pub(super) async fn compare(given: &GivenAddresses, server: &HttpServer) -> Result<bool, CallError> {
+    if !given.are_several() {
+        return Ok(true);
+    }
+    let Some(cluster) = Box::pin(identify(given, server)).await? else { return Ok(false) };
+    given.confirm(&server.url(), &cluster).await.map_err(|why| CallError::NotSent(why.into()))?;
+    Ok(true)
+}
+
+/// HTTP has no welcome, so a call without effect shows the server's cluster.
+async fn identify(given: &GivenAddresses, server: &HttpServer) -> Result<Option<NamedCluster>, CallError> {
+    // A response doesn't name its federation, so all cells count as related.
+    let named = server.cluster().await.map(|cluster| {
+        cluster.map(|cluster| NamedCluster { id: cluster.id, federation: cluster.is_cell.then(String::new) })
+    });
+    let cluster = named.as_ref().ok().cloned().flatten();
+    given.record(&server.url(), cluster.map_or(Reached::NoCluster, Reached::Cluster));
+    named
 }
 
 #[cfg(test)]

@@ -24,6 +24,8 @@ pub(crate) struct HttpCall {
     pub(crate) needs_quorum: bool,
     /// The name of the one cell that is to answer.
     pub(crate) cell: Option<Arc<str>>,
+    /// Whether any given address may answer, although it leads to another cluster than the others.
+    pub(crate) takes_any_cluster: bool,
 }
 
 impl HttpCall {
@@ -36,6 +38,7 @@ impl HttpCall {
             outlasts_silence: false,
             needs_quorum: false,
             cell: None,
+            takes_any_cluster: false,
         }
     }
 

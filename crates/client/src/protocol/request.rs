@@ -111,11 +111,6 @@ impl Request {
         matches!(self, Self::Acquire(_, Some(_)) | Self::Call(HttpCall { cell: Some(_), .. }))
     }
 
-    /// Whether it asks what kind of cluster a node is in, which the tools must learn also of addresses that lead to two clusters.
-    pub(crate) fn is_for_diagnosis(&self) -> bool {
-        matches!(self, Self::Call(call) if matches!(call.path.as_str(), "/cluster" | "/cells"))
-    }
-
     /// Whether a priority cluster has to refuse it, unless the client accepts best effort.
     pub(crate) fn needs_quorum(&self) -> bool {
         matches!(self, Self::Acquire(..)) || self.begins_session()

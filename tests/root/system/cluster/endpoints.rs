@@ -2,7 +2,7 @@
 
 use crate::helpers::{AtNode as _, NOBODY, has, side_by_side, until_seen};
 use kunci_harness::node::Node;
-use kunci_harness::processes::{Ran, run};
+use kunci_harness::processes::{Background, Ran, run};
 use kunci_harness::{Cluster, until};
 
 /// Runs a command with the nodes of these numbers as its endpoints.
@@ -170,6 +170,7 @@ fn every_command_goes_to_the_cluster_of_most_endpoints() {
     );
 
     has(&kunci("ls").stdout, "job");
+    Background::start(nodes.command("watch --after 0").env("KUNCI_ENDPOINTS", &endpoints)).until_said("job");
     until_seen("the audit log", || kunci("audit job"), |ran| ran.stdout.contains("granted"));
     let directory = kunci_harness::tempdir();
     has(&kunci(&format!("backup save --json {}/saved", directory.path().display())).stdout, r#""leases":1"#);

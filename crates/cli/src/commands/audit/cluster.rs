@@ -101,8 +101,6 @@ async fn members(
     unasked: &mut Vec<String>,
     output: &Output,
 ) -> Result<Vec<CellAddresses>, Failure> {
-    // The status may come from any endpoint, unless another call has found out which cluster they stand for.
-    calls.live().await?;
     let status = calls.cluster().status().await?;
     if calls.is_in_federation() {
         match federation::read(calls).await {
