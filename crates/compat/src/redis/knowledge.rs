@@ -92,7 +92,11 @@ impl<'a> NameKnowledge<'a> {
         }
         let states = names.into_iter().zip(results).map(|(name, result)| {
             let held = result.keys.into_iter().next().map(NameState::Held);
-            let state = held.or_else(|| self.blocked.get(&name).cloned()).unwrap_or(NameState::Free);
+            let blocked = self.blocked.get(&name).cloned();
+            // A closed set still has its key. A run that saw it would only be refused again.
+            let is_closed =
+                matches!(blocked, Some(NameState::Blocked { code, .. }) if code == Code::Closed.as_str());
+            let state = held.filter(|_| !is_closed).or(blocked).unwrap_or(NameState::Free);
             (name, state)
         });
         self.facts = states.collect();
