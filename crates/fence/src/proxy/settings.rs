@@ -204,7 +204,7 @@ impl Default for FileTimes {
             stall_ms_max: 30_000,
             superseded_ms_max: 10_000,
             drain_ms_max: 45_000,
-            settle_ms: 30_000,
+            settle_ms: 60_000,
             stop_ms_max: 30_000,
         }
     }
@@ -333,7 +333,7 @@ mod tests {
     fn a_minimal_file_gets_the_defaults_and_every_optional_key_is_accepted() {
         let least = read("").unwrap();
         assert_eq!(least.limits.resources_max, 1_000_000);
-        assert_eq!(least.times.settle, Duration::from_secs(30));
+        assert_eq!(least.times.settle, least.times.answer);
         let all = read(
             "admin = '127.0.0.1:0'\ngate_floor = 9\nreport_to = { endpoints = ['127.0.0.1:7400'] }\nlog_format = 'json'\n\
              [[rule]]\npath = '/a/{b}'\nmethods = ['PUT']\naction = 'fence'\nresource = 'a/{b}'\n\
