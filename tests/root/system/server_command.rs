@@ -19,8 +19,8 @@ fn server(directory: &Path, flags: &str) -> Background {
 /// Waits for these words in a node's log, and returns the address that follows them.
 fn address_after(node: &Background, words: &str) -> SocketAddr {
     let said = node.until_said(words);
-    let word = said.split_once(words).unwrap().1.split_whitespace().next().unwrap();
-    word.trim_end_matches([';', ',', '.']).parse().unwrap()
+    let word = said.split_once(words).unwrap().1.split([' ', '\n', ',']).next().unwrap();
+    word.trim_end_matches([';', '.']).parse().unwrap()
 }
 
 fn address(node: &Background) -> SocketAddr {

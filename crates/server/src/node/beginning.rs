@@ -169,7 +169,7 @@ impl Beginning<'_> {
         info!(
             "data directory {} is empty, and this node doesn't form a cluster by itself{}: it waits. If other nodes have a \
              cluster, take it in: kunci cluster add {} --endpoints <a member>. Only if all nodes are new, form one, and name \
-             all of them: kunci cluster form --admin-token-file FILE --endpoints {address}",
+             all of them: kunci cluster form --admin-token-file FILE --endpoints {address},<the others>",
             self.config.data.display(),
             if self.founding == Founding::WhenAsked { "" } else { ", since other machines can reach it" },
             self.config.member.peer
