@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 /// A cluster of one node, which takes an undelivered grant back after 200 ms.
 pub(crate) struct DeliveryFixture {
-    service: Service,
+    pub(crate) service: Service,
     replica: Replica,
     _data: TempDir,
 }

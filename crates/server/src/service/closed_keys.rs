@@ -20,7 +20,7 @@ use kunci_core::key::{
 use kunci_core::reply::Obstacle;
 use kunci_core::view::View;
 use kunci_replica::LogAnswer;
-use kunci_types::{RESTORE_CLOSURE, ResourceName};
+use kunci_types::{Origin, RESTORE_CLOSURE, ResourceName};
 
 impl Service {
     /// Whether a closure covers a name in this node's state, which may be behind the leader's.
@@ -39,11 +39,8 @@ impl Service {
         if self.replica.local_view(|table| writes_closed_lock(&table.view(), &request)).value {
             // The request may be based on a follower's state, which only a confirmed read is sure to include.
             // The box keeps this rare read out of every request's future.
-            // A request that would change nothing is answered from this read too. By its log entry it might be a grant.
-            let answer = |view: &View<'_>| {
-                view.answer_keys(&request, &origin).or_else(|| refused_write(view, &request).map(Err))
-            };
-            let mut read = Box::pin(self.read(admitted, answer)).await?;
+            let mut read =
+                Box::pin(self.read(admitted, |view| answer_without_entry(view, &request, &origin))).await?;
             if let Some(answer) = read.value.take() {
                 return Ok(read.map(|_| answer));
             }
@@ -69,6 +66,16 @@ fn writes_closed_lock(view: &View<'_>, request: &KeyRequest) -> bool {
             || closed_permits(view, request.transaction().into_iter().flat_map(Transaction::operations))
                 .is_some()
             || request.puts().any(|put| closed_put(view, put).is_some()))
+}
+
+/// The answer to a write to a closed lock that must stay out of the log. That includes one which would change nothing now,
+/// because it might be a grant by the time of its entry.
+fn answer_without_entry(
+    view: &View<'_>,
+    request: &KeyRequest,
+    origin: &Origin,
+) -> Option<Result<KeyReply, KeyRefusal>> {
+    view.answer_keys(request, origin).or_else(|| refused_write(view, request).map(Err))
 }
 
 /// The refusal of a request that the lock table would carry out, although it gives a closed lock a holder or a waiter.
@@ -155,4 +162,41 @@ fn closed(view: &View<'_>, name: &str) -> Option<KeyRefusal> {
     let resource = ResourceName::from_log(name);
     let closure = view.status(&resource).closure?;
     Some(KeyRefusal::Blocked { resource, by: Obstacle::Closed(closure) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::delivery_fixture::DeliveryFixture;
+    use crate::service::CallSource;
+    use kunci_api::wire::{CloseRequest, parse, resource};
+    use kunci_harness::virtual_time;
+    use kunci_types::{ClosureId, KeyValue, Owner, SessionId, Ttl, ValueForm};
+
+    /// The lock table would refuse the key only for the holder, who may release before the key's log entry.
+    #[virtual_time::test]
+    async fn an_etcd_key_for_a_closed_lock_stays_out_of_the_log_while_the_lock_is_held() {
+        let node = DeliveryFixture::start().await;
+        let (service, from) = (&node.service, &CallSource::default());
+        let id = SessionId::new(0xa).unwrap();
+        service.ask_keys(KeyRequest::BeginSession { id, ttl: Ttl::from_ms(60_000) }, from).await.unwrap();
+        let _lease = node.acquire("lock").await;
+        let close = parse::<CloseRequest>(br#"{"resource":"lock","reason":"work"}"#).unwrap();
+        service.close(ClosureId::parse("work").unwrap(), close.read().unwrap(), from).await.unwrap();
+
+        let value = KeyValue::from_log(ValueForm::Plain, b"");
+        let then = vec![KeyOperation::Put(Put {
+            name: resource("lock/a").unwrap(),
+            value,
+            life: KeyLife::Session(id),
+        })];
+        let owner = Owner::parse("etcd").unwrap();
+        let request = KeyRequest::Transact(Transaction { owner, compares: vec![], then, otherwise: vec![] });
+        let answer = service
+            .replica
+            .local_view(|table| answer_without_entry(&table.view(), &request, &Origin::default()));
+
+        assert!(matches!(answer.value, Some(Err(KeyRefusal::Blocked { .. }))), "{:?}", answer.value);
+        node.stop().await;
+    }
 }
