@@ -145,13 +145,20 @@ fn a_closed_list_set_or_number_gives_no_permit_and_takes_one_back() {
     assert_eq!(client.ask("BLPOP pool 0.2"), client.ask("BLPOP nothing 0.01"));
     assert_eq!(run(&mut nodes.command("open --all")).code, Some(0));
     assert!(popped.join().unwrap().contains("pool"));
+    assert_eq!([client.ask("LLEN list"), client.ask("DECR free")], [":1", ":2"]);
+}
 
-    assert_eq!(run(&mut nodes.command("close last --reason work")).code, Some(0));
-    assert_eq!(client.ask("SADD open z"), ":1");
-    let refused = client.ask("SMOVE open last z");
+#[test]
+fn a_move_into_a_closed_set_is_refused_as_closed() {
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let mut client = Client::to(nodes.address(0));
+    assert_eq!([client.ask("SADD open a"), client.ask("SADD shut b")], [":1", ":1"]);
+    assert_eq!(run(&mut nodes.command("close shut --reason work")).code, Some(0));
+
+    let refused = client.ask("SMOVE open shut a");
+
     assert!(refused.starts_with("-ERR") && refused.contains("closed"), "{refused}");
     assert_eq!(client.ask("SCARD open"), ":1");
-    assert_eq!([client.ask("LLEN list"), client.ask("DECR free")], [":1", ":2"]);
 }
 
 /// The loop of python-redis-lock. The lock is free, so no release sends a signal.
