@@ -152,7 +152,7 @@ fn a_job_without_attempts_fails_until_it_is_opened() {
 fn a_success_is_reported_through_an_outage() {
     let server = Server::start();
     let first = begin_run(&server, "--every 1d --ttl 10m");
-    signal(server.pid(), "STOP");
+    server.pause();
     end_run(&first, 0);
 
     // That is longer than the 5 s for which other releases are repeated.

@@ -45,6 +45,12 @@ impl Server {
         self.node.pid()
     }
 
+    /// Stops its process, and waits until it stands still. Its threads can still answer after SIGSTOP has been sent.
+    pub fn pause(&self) {
+        self.node.signal("STOP");
+        until("the server stands still", || self.node.is_paused());
+    }
+
     /// The option that names it, for one of the protocols.
     pub fn option(&self, protocol: &str) -> [String; 2] {
         let value = if protocol == "native" { &self.native } else { &self.url };

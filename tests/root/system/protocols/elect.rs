@@ -101,7 +101,7 @@ fn without_an_answer_a_leader_steps_down_before_its_lease_ends() {
     until("it leads", || elector.read("hooks") == "gain 1\n");
     let ends_at = Instant::now() + Duration::from_millis(server.status("r")["remainingMs"].as_u64().unwrap());
 
-    signal(server.pid(), "STOP");
+    server.pause();
 
     until("--on-loss has run", || elector.read("hooks") == "gain 1\nloss 1\n");
     assert!(Instant::now() < ends_at);

@@ -149,7 +149,7 @@ fn a_release_that_nobody_hears_does_not_hide_the_commands_code() {
     let mut running = Background::start(&mut exec(&server, "r", "--ttl 1h", "echo holding; cat; exit 3"));
     running.until_said("holding");
 
-    signal(server.pid(), "STOP");
+    server.pause();
 
     assert_eq!(running.finish(), Some(3), "{}", running.said());
     has(&running.said(), "release r: ");
