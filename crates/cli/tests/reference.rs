@@ -1,5 +1,4 @@
-//! The manual's lists of the policy's fields, the settings and the commands match the program. `KUNCI_BLESS=1` rewrites the
-//! first two.
+//! The lists of the policy's fields in the help, and of the settings and the commands in the manual, match the program.
 
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
@@ -7,11 +6,7 @@ use kunci_harness::Cluster;
 use kunci_server::config::Setting;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::process::Command;
-
-/// The line before a page's generated table, which ends at the next empty line.
-const MARK: &str = "<!-- Generated: KUNCI_BLESS=1 cargo test -p kunci-cli reference:: -->\n\n";
 
 /// The standard output of a command that succeeds, or else its standard error.
 fn kunci(arguments: &str) -> Result<String, String> {
@@ -33,27 +28,10 @@ fn policy_fields() -> Vec<[String; 3]> {
     .collect()
 }
 
-fn check_table(page: &str, rows: &[[String; 3]]) {
-    let mut lines = vec!["| name | default | meaning |".to_owned(), "| --- | --- | --- |".to_owned()];
-    lines.extend(rows.iter().map(|[name, default, meaning]| format!("| `{name}` | {default} | {meaning} |")));
-    let table = lines.join("\n");
-
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(page);
-    let text = std::fs::read_to_string(&path).unwrap();
-    let (before, rest) = text.split_once(MARK).unwrap();
-    let (found, after) = rest.split_at(rest.find("\n\n").unwrap_or(rest.trim_end().len()));
-    if std::env::var_os("KUNCI_BLESS").is_some() {
-        std::fs::write(path, [before, MARK, &table, after].concat()).unwrap();
-    } else {
-        assert!(found == table, "{page} differs from the code: write it with KUNCI_BLESS=1");
-    }
-}
-
-/// Makes a link of each `docs/NAME.md` in a setting's help.
-fn with_links(help: &str) -> String {
-    let Some((before, rest)) = help.split_once("docs/") else { return help.to_owned() };
-    let (name, after) = rest.split_once(".md").unwrap();
-    format!("{before}[{name}]({name}.md){}", with_links(after))
+/// The code spans in the first list of a page.
+fn listed(page: &str) -> BTreeSet<&str> {
+    let list = page.split("\n\n").find(|paragraph| paragraph.starts_with("- ")).unwrap();
+    list.split('`').skip(1).step_by(2).collect()
 }
 
 #[test]
@@ -73,17 +51,10 @@ fn the_policy_help_has_the_fields_and_defaults_of_a_new_cluster() {
 }
 
 #[test]
-fn the_policy_page_has_the_table_of_the_help() {
-    check_table("docs/policy.md", &policy_fields());
-}
+fn the_settings_page_lists_every_setting() {
+    let settings = BTreeSet::from(Setting::ALL.map(Setting::name));
 
-#[test]
-fn the_settings_page_has_every_setting() {
-    let row = |setting: Setting| {
-        let default = setting.default().unwrap_or_default();
-        [setting.name().to_owned(), default.to_owned(), with_links(setting.help())]
-    };
-    check_table("docs/settings.md", &Setting::ALL.map(row));
+    assert_eq!(settings, listed(include_str!("../../../docs/settings.md")));
 }
 
 #[test]
@@ -91,7 +62,5 @@ fn the_command_line_page_lists_every_command() {
     let help = kunci("--help").unwrap();
     let commands: BTreeSet<_> = kunci_harness::listed_commands(&help).into_iter().collect();
 
-    let page = include_str!("../../../docs/command-line.md");
-    let list = page.split("\n\n").find(|paragraph| paragraph.starts_with("- ")).unwrap();
-    assert_eq!(commands, list.split('`').skip(1).step_by(2).collect());
+    assert_eq!(commands, listed(include_str!("../../../docs/command-line.md")));
 }

@@ -113,7 +113,7 @@ fn every_command_of_the_tutorial_does_what_it_shows() {
 
 #[test]
 fn every_command_about_settings_does_what_it_shows() {
-    check_page(include_str!("../../../docs/command-line.md"), 2);
+    check_page(include_str!("../../../docs/settings.md"), 2);
 }
 
 #[test]

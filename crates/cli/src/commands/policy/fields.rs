@@ -1,4 +1,4 @@
-//! The table of the policy's fields in `kunci policy --help`, from which docs/policy.md is generated.
+//! The table of the policy's fields in `kunci policy --help`.
 
 use crate::output::table;
 use kunci_api::wire::PolicyBody;
