@@ -40,12 +40,10 @@ refusal answers the two questions that a caller has:
   only after `applied: no`; otherwise both requests may take effect. Temporary refusals (429, 503) say when to
   retry: `Retry-After` in whole seconds, `retryAfterMs` in milliseconds.
 
-`repeated: true` says that the request had ended before, and that this is its answer again. `field` and `at` name the wrong field
-and the byte in it; `minMs`, `maxMs`, `min`, `max` and `limit` say what is allowed. [http.md](http.md) has the calls. Two refusals
-have no body: 400 for a request that isn't HTTP, and 431 for headers over their limit. A connection that sends only half a request
-is closed after a timeout.
+The schema `Problem` in [openapi.json](openapi.json) explains every field. Two refusals have no body: 400 for a request that isn't
+HTTP, and 431 for headers over their limit.
 
-This page is made from the code: `KUNCI_BLESS=1 cargo test -p kunci-api` writes it, and the test fails when it differs.
+<!-- Generated: KUNCI_BLESS=1 cargo test -p kunci-api -->
 
 | code | status | applied | meaning | what to do |
 | --- | --- | --- | --- | --- |
