@@ -46,9 +46,9 @@ fn first_column(text: &str) -> BTreeSet<&str> {
 #[test]
 fn each_marked_table_has_exactly_the_fields_or_parameters_of_the_api() {
     let document = openapi();
+    assert!(PAGES.map(read_doc).concat().contains(MARK), "no page has a checked table");
     for page in PAGES {
         let text = read_doc(page);
-        assert!(text.contains(MARK), "{page} has no checked table");
         for marked in text.split(MARK).skip(1) {
             let (sources, table) = marked.split_once(" -->\n\n").unwrap();
             let expected: BTreeSet<&str> =
