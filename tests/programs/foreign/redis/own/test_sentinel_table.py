@@ -63,7 +63,8 @@ def table(port: int) -> set[str]:
 
 
 def refused_by_the_manual() -> set[str]:
-    section = (FOREIGN / "../../../docs/redis.md").read_text().split("| refused | why |\n")[1].split("\n\n")[0]
+    page = (FOREIGN / "../../../contributing/sentinel.md").read_text()
+    section = page.split("| refused | why |\n")[1].split("\n\n")[0]
     return {name for row in section.splitlines() for name in re.findall("`(.+?)`", row.split("|")[1])}
 
 
