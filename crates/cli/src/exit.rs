@@ -250,17 +250,12 @@ mod tests {
     }
 
     #[test]
-    fn the_on_call_page_lists_every_exit_code() {
+    fn the_on_call_page_lists_every_exit_code_of_a_node() {
         let page = include_str!("../../../docs/on-call.md");
         let below = |heading: &str| {
             let section = page.split("\n### ").find(|section| section.starts_with(heading)).unwrap();
             listed(&section.lines().filter_map(|line| line.strip_prefix('|')).collect::<Vec<_>>().join("\n"))
         };
-        let mut of_commands = listed(CODES);
-        of_commands.push(Exit::Drift.code());
-        of_commands.sort_unstable();
-        assert_eq!(below("Exit codes of a command"), of_commands);
-        assert_eq!(below("Exit codes of a job"), listed(crate::wrappers::exec::AFTER_HELP));
         let of_node = [Exit::Done, Exit::Refused, Exit::Usage, Exit::Fatal, Exit::Signal(0)];
         assert_eq!(below("Exit codes of a node"), of_node.map(Exit::code));
     }

@@ -1,40 +1,36 @@
 //! Checks that the table of findings in docs/on-call.md matches the code. `KUNCI_BLESS=1` rewrites the table.
 
-use crate::commands::cells::open_advice;
 use crate::commands::doctor::cells::{CELL_CONDITIONS, NAMES_CLOSED};
 use crate::commands::doctor::conditions::{CONDITIONS, ConditionSeverity};
-use crate::commands::doctor::finding::ASK_AGAIN;
 use crate::commands::doctor::{cluster, nodes, observe};
-use kunci_api::wire::ClosureBody;
 use std::path::Path;
 
 /// The line before the generated table, which ends at the next empty line.
 const MARK: &str = "<!-- Generated: KUNCI_BLESS=1 cargo test -p kunci-cli doctor:: -->\n\n";
 
-fn row(kind: &str, class: &str, when: &str, advice: &str) -> String {
-    format!("| `{kind}` | {class} | {when} | {advice} |")
+fn row(kind: &str, class: &str, when: &str) -> String {
+    format!("| `{kind}` | {class} | {when} |")
 }
 
 fn table() -> String {
-    let mut lines = vec!["| finding | class | reported when | to do |\n| --- | --- | --- | --- |".to_owned()];
+    let mut lines = vec!["| finding | class | reported when |\n| --- | --- | --- |".to_owned()];
     for one in CONDITIONS {
         let class = match one.severity {
             ConditionSeverity::Alert(name) => format!("[{name}](#{})", name.to_lowercase()),
             ConditionSeverity::Fault => "fault".to_owned(),
             ConditionSeverity::Risk => "risk".to_owned(),
         };
-        lines.push(row(one.kind, &class, one.when, one.advice));
+        lines.push(row(one.kind, &class, one.when));
     }
-    lines.extend(CELL_CONDITIONS.iter().map(|one| row(one.kind, "cells", one.when, one.advice)));
-    for (id, when) in [
-        ("restored", "A cell was replaced without a backup, so all its names are closed."),
-        ("other", "A cell keeps some names closed, because it lacks their history."),
+    lines.extend(CELL_CONDITIONS.iter().map(|one| row(one.kind, "cells", one.when)));
+    for when in [
+        "A cell was replaced without a backup, so all its names are closed.",
+        "A cell keeps some names closed, because it lacks their history.",
     ] {
-        let closure = ClosureBody { id: id.to_owned(), ..ClosureBody::default() };
-        lines.push(row(NAMES_CLOSED, "cells", when, open_advice(&closure)));
+        lines.push(row(NAMES_CLOSED, "cells", when));
     }
     let unread = "The list of cells, or a cell's nodes, closed names or last backup can't be read.";
-    lines.push(row("not_checked", "cells", unread, ASK_AGAIN));
+    lines.push(row("not_checked", "cells", unread));
     lines.join("\n")
 }
 
