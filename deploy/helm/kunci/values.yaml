@@ -1,5 +1,4 @@
 # NAME stands for the name of the release, with `kunci-` before it unless it begins with `kunci`.
-# deploy/helm/make-manifests copies the comment above each value into README.md.
 
 # A parent chart can name this value in the `condition` of its dependency.
 enabled: true

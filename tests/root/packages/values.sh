@@ -40,8 +40,14 @@ while read -r base value condition; do
 done <<<"$table"
 
 accepted='def names: .properties | to_entries[] | .key + (.value.properties // {} | keys[] | "." + .) // .key; names'
+described=$(awk '
+    $1 == "#" { has_comment = 1; next }
+    { key = substr($1, 1, length($1) - 1) }
+    NF == 1 { parent = key "." }
+    NF > 1 && has_comment { print (/^ / ? parent : "") key }
+    { has_comment = 0 }' kunci/values.yaml)
 for value in $(jq -r "$accepted" kunci/values.schema.json); do
-    grep -qF "| \`$value\` |" kunci/README.md || fail "the chart accepts $value; describe it in values.yaml"
+    grep -qxF "$value" <<<"$described" || fail "the chart accepts $value; describe it in values.yaml"
     [[ $value == enabled ]] || grep -qE "^\w+ +${value}[=.[]" <<<"$table" || fail "the chart accepts $value; give it a row in values.txt"
 done
 
