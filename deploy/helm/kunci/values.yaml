@@ -1,6 +1,7 @@
 # NAME stands for the name of the release, with `kunci-` before it unless it begins with `kunci`.
+# "All pods" are the nodes and the pods of the chart's Jobs.
 
-# A parent chart can name this value in the `condition` of its dependency.
+# A parent chart can give its dependency `condition: kunci.enabled`.
 enabled: true
 
 # Other keys of `global` belong to other charts, and this chart ignores them.
@@ -37,7 +38,13 @@ replicas: 3
 # To lower `replicas`, remove the members of the last pods with `kunci cluster remove`, and give the old number here.
 shrinkFrom: 0
 
-# When nodes that are all empty form a new cluster, which knows no holder: `install` (only once), `never` or `always`.
+# When the Job forms a new cluster, which knows no holder, from nodes that are all empty:
+#   install   only while the ConfigMap NAME-formed has no cluster id, and never in a `helm upgrade`
+#   always    whenever it finds all nodes empty
+#   never     not at all
+# With `install`, each Job writes the cluster's id into that ConfigMap, so a restored cluster gets one too. For that, its account
+# (NAME-form, unless you set `serviceAccount`) gets the right to patch that ConfigMap, and no other. With `always` or `never`, the
+# Job needs no Role and doesn't call the API server.
 form: install
 
 rolloutGuard:
@@ -59,12 +66,15 @@ resources:
   # What each node requests.
   requests: { cpu: 500m, memory: 512Mi }
   # Each node's limits. Set no CPU limit, because a throttled leader misses its heartbeats.
+  # Backups and restores get this memory limit too, so keep it at three times what a node uses.
   limits: { memory: 2Gi }
 
 spread:
   # Whether it is `required` or `preferred` that no two nodes share a machine.
   machines: required
   # Whether it is `required` or `preferred` that each zone has equally many nodes.
+  # With `required`, a pod stays Pending rather than crowd a zone. A node knows its own zone from Kubernetes 1.35, or on 1.34 with
+  # the feature gate PodTopologyLabelsAdmission.
   zones: preferred
 # Is added to the nodes' rule of `spread.machines`. The pods of Jobs get only its `nodeAffinity`.
 affinity: {}
@@ -125,6 +135,11 @@ certManager:
   enabled: false
   # `name`, `kind` and `group` of an issuer that fills in ca.crt. Whoever gets certificates from it can act as a member, so it
   # must sign nothing else. If it is empty, the release gets an authority of its own.
+  # An example is `{ name: kunci-members, kind: Issuer }`. The issuer may be an intermediate authority under your company's root,
+  # which clients then trust. The chart sets peer_same_issuer, so a node from another issuer under that root can't become a
+  # member.
+  # Nodes recognise the issuer by its name and its key. To change the key, upgrade with env.KUNCI_PEER_SAME_ISSUER=false, renew
+  # the certificates of the issuer and of all nodes, and remove that value again.
   issuerRef: {}
   # How long a node's certificate lasts.
   duration: 2160h
@@ -176,5 +191,5 @@ selfMending:
   enabled: false
   # When the CronJob looks for such a node.
   schedule: "*/5 * * * *"
-  # How long it waits for the volume to come back.
+  # How long it waits for the volume to come back. Kubernetes ends a run 20 minutes after that time.
   after: 5m
