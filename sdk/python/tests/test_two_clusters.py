@@ -38,6 +38,12 @@ def client_of(stack: ExitStack, *endpoints: str) -> Client:
     return client
 
 
+def try_and_release(client: Client) -> None:
+    # A lock that stayed held would keep its connections, which a `Node` waits for at its end.
+    if lock := client.try_acquire("r"):
+        lock.release()
+
+
 def can_lock(client: Client) -> bool:
     with suppress(Unreachable), client.lock("r"):
         return True
@@ -49,7 +55,7 @@ def test_no_lock_is_taken_until_only_one_cluster_answers(tmp_path: Path, stack: 
     one, two = (stack.enter_context(serve(tmp_path / name)) for name in ("one", "two"))
     client = client_of(stack, one.endpoint, two.endpoint)
     with pytest.raises(Unreachable) as caught:
-        client.acquire("r")
+        client.acquire("r").release()
     reason = re.search(REASON, str(caught.value))
     assert reason is not None
     assert set(reason.groups()) == {one.endpoint, two.endpoint}
@@ -78,7 +84,7 @@ def test_a_failed_endpoint_does_not_hide_the_reason(stack: ExitStack) -> None:
     # The links take turns, so each is the last one that some call tries.
     for _ in range(6):
         with pytest.raises(Unreachable, match=REASON):
-            client.acquire("r")
+            client.acquire("r").release()
 
 
 def test_a_client_moves_to_no_cluster_while_two_answer(
@@ -92,7 +98,7 @@ def test_a_client_moves_to_no_cluster_while_two_answer(
         node.answers["H"] = f"W H version=3 cluster={name} #0\n"
         node.connection().shutdown(socket.SHUT_RDWR)
     with pytest.raises(Unreachable, match=REASON):
-        client.try_acquire("r")
+        try_and_release(client)
     assert not any(node.got("A") for node in nodes)
 
 
@@ -105,7 +111,7 @@ def test_an_outvoted_node_grants_nothing_while_the_others_fail(stack: ExitStack)
 
     def is_refused() -> bool:
         with pytest.raises(Unreachable) as caught:
-            client.try_acquire("r")
+            try_and_release(client)
         return "until now most endpoints" in str(caught.value)
 
     until(is_refused)
