@@ -1,14 +1,18 @@
 """Renewals that are sent together, and what becomes of one whose first try doesn't succeed."""
 
 import asyncio
+import itertools
 from collections import Counter
 from collections.abc import Coroutine
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from kunci_client import Client, Loss, State
-from kunci_client._clock import SECOND
+from kunci_client import _wire as wire
+from kunci_client._clock import MS, SECOND
+from kunci_client._engine.first_tries import FirstTries, Renewals
 from kunci_client.testing import TestServer
 from support import LONG, until
 from test_broken_servers import server
@@ -37,6 +41,23 @@ def test_renewals_that_succeed_start_no_task(
             lock.release()
     assert Counter(line[0] for line in sent)["N"] == len(locks)
     assert not [task for task in tasks if "_renew" in task]
+
+
+def test_only_equal_answers_to_one_batch_share_a_term() -> None:
+    links = Mock(clock=itertools.count(1).__next__)
+    links.best().tags = itertools.count(1)
+    renewed: list[Renewals] = []
+    first_tries = FirstTries(links, renewed.extend, Mock())
+    for keys in ([0, 1, 2], [3]):
+        first_tries.send(dict.fromkeys(keys, wire.renew("r", "lease")), LONG)
+    calls = [call for sending in links.best().send.call_args_list for call in sending.args]
+    for call, ttl_ms in zip(calls, (900, 900, 700, 700), strict=True):
+        answer = wire.parse(f"N N r ttl_ms={ttl_ms} at=9.0 #{call.tag}".encode())
+        assert answer is not None
+        call.tell(answer[2])
+    links.loop.call_soon.call_args.args[0]()
+    found = [(term.sent_at, term.remaining // MS, keys) for term, keys in renewed]
+    assert found == [(1, 900, [0, 1]), (1, 700, [2]), (2, 700, [3])]
 
 
 def test_a_renewal_follows_a_redirect() -> None:

@@ -71,9 +71,17 @@ def test_leases_that_come_and_go_leave_nothing_beside_one_that_stays() -> None:
     for key in range(1, 10_000):
         renewer.keep(key, timing, Term(key, timing.ttl), 0)
         renewer.forget(key)
-    assert len(renewer._renewals) + len(renewer._turns) < 1_000
+    for timetable in (renewer._renewals, renewer._turns):
+        assert [len(slot) for slot in timetable._slots.values()] == [1]
     assert renewer.due(timing.renew_every).renew == [0]
     assert renewer.wake_at() == timing.doubt_after
+
+
+def test_leases_that_share_a_term_keep_their_own_margins() -> None:
+    renewer, term = Renewer(), Term(0, 1_000 * MS)
+    timings = [timing_of(ttl * MS) for ttl in (1_000, 30_000)]
+    facts = [renewer.keep(key, timing, term, 0) for key, timing in enumerate(timings)]
+    assert [each.deadline for each in facts] == [970 * MS, 680 * MS]
 
 
 class Play:

@@ -122,7 +122,7 @@ def meaning(line: bytes) -> dict[str, object]:
         answer = wire.parse(line)
     except wire.BadAnswer:
         return {"type": "bad"}
-    return {"tag": answer.tag, **record_of(answer.outcome)} if answer else {"type": "ignored"}
+    return {"tag": answer[0], **record_of(answer[2])} if answer else {"type": "ignored"}
 
 
 def record_of(outcome: wire.Outcome) -> dict[str, object]:

@@ -5,9 +5,10 @@ Callers pass the time in, and get back the renewals to send and the changes.
 """
 
 import math
-from bisect import bisect_left, insort
-from dataclasses import dataclass, replace
-from heapq import heapify, heappop, heappush, heapreplace
+from bisect import bisect_left, bisect_right, insort
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from itertools import chain
 from operator import attrgetter
 from typing import NamedTuple, TypeAlias
 
@@ -20,12 +21,9 @@ UNDER_WAY_MAX = 1_024
 JITTER_MAX = 1_000
 # Renewals that are due within this time are sent together.
 _TOGETHER_MAX = 250 * MS
-# The schedules are swept when their void entries outnumber the others by this many.
-_VOID_MAX = 256
-_URGENCY = attrgetter("facts.deadline", "key")
-
-# A time and a key.
-_Entry: TypeAlias = tuple[int, int]
+# A timetable sorts its times only into slots, in which they differ in so many bits: about 67 ms.
+_SLOT_BITS = 26
+_KEY, _DEADLINE = attrgetter("key"), attrgetter("facts.deadline")
 
 
 @dataclass(slots=True)
@@ -41,6 +39,16 @@ class Term:
     lost: int = 0
     # For a lease in a session: it lasts until the hold limit that its grant has named.
     is_at_limit: bool = False
+    _last: tuple[Timing, Facts] | None = field(default=None, init=False, compare=False)
+
+    def facts(self, timing: Timing) -> Facts:
+        """Returns what this term alone shows. The leases of a batch share the result."""
+        if self._last is None or self._last[0] is not timing:
+            deadline = timing.deadline(self.sent_at, self.remaining)
+            doubt_at = None if self.is_final else min(self.sent_at + timing.doubt_after, deadline)
+            facts = Facts(deadline, doubt_at, self.is_final, False, None, self.is_at_limit)
+            self._last = (timing, facts)
+        return self._last[1]
 
 
 class Failure(NamedTuple):
@@ -66,10 +74,8 @@ class Renewer:
 
     def __init__(self) -> None:
         self._plans: dict[int, _Plan] = {}
-        # A sorted list of the next renewals, and a heap of the next changes of state. An entry is
-        # void unless its plan refers to it. A turn that is put off keeps its entry until that time.
-        self._renewals: list[_Entry] = []
-        self._turns: list[_Entry] = []
+        # The next renewals, without those under way, and the next changes of state.
+        self._renewals, self._turns = _Timetable(), _Timetable()
         self._under_way = 0
 
     def keep(self, key: int, timing: Timing, term: Term, jitter: int) -> Facts:
@@ -82,37 +88,37 @@ class Renewer:
         if (plan := self._plans.pop(key, None)) is None:
             return
         self._under_way -= plan.is_under_way
-        if len(self._turns) + len(self._renewals) > 4 * len(self._plans) + _VOID_MAX:
-            self._renewals = [each.renewal for each in self._plans.values() if each.renewal]
-            self._turns = [each.turn for each in self._plans.values() if each.turn]
-            self._renewals.sort()
-            heapify(self._turns)
+        self._renewals.move(plan, plan.renewal, None)
+        self._turns.move(plan, plan.turn, None)
 
-    def wake_at(self) -> int | None:
-        """Returns when to ask `due` again; `None` while no lease is kept."""
-        renewing = self._next_to_renew() if self._under_way < UNDER_WAY_MAX else None
-        if turning := self._next_to_turn(renewing.renew_at if renewing else math.inf):
-            return turning.turns_at()
-        return renewing.renew_at if renewing else None
+    def wake_at(self, until: float = math.inf) -> int | None:
+        """Returns when to ask `due` again; `None` if that isn't before `until`."""
+        renewal = self._renewals.first(until) if self._under_way < UNDER_WAY_MAX else None
+        turn = self._turns.first(until if renewal is None else renewal)
+        return renewal if turn is None else turn
 
     def due(self, now: int) -> Due:
         """Returns what is due, each thing once. Each renewal's result goes to `told`."""
         changed = []
-        while plan := self._next_to_turn(now):
-            before = plan.facts
-            plan.time_passed(now)
-            if facts := self._changed(plan, before):
-                changed.append((plan.key, facts))
+        for plan in sorted(self._turns.near(now), key=attrgetter("turn", "key")):
+            if plan.turns_at() <= now:
+                before = plan.facts
+                plan.time_passed(now)
+                if facts := self._changed(plan, before):
+                    changed.append((plan.key, facts))
         room = UNDER_WAY_MAX - self._under_way
-        if not room or (plan := self._next_to_renew()) is None or plan.renew_at > now:
+        if not room or self._renewals.first(now + 1) is None:
             return Due([], changed)
-        # The lease that would be lost next is renewed next.
-        near = sorted(self._take_near(now), key=_URGENCY)
-        for plan in near[room:]:
-            self._schedule(plan)
+        # Leases that are due soon go along, so that one write carries all.
+        soon = self._renewals.near(now + _TOGETHER_MAX)
+        near = [plan for plan in soon if plan.renew_at - now <= plan.early_max]
+        # The lease that would be lost next is renewed next. Two sorts need no tuple for each lease.
+        near.sort(key=_KEY)
+        near.sort(key=_DEADLINE)
         del near[room:]
         for plan in near:
-            plan.is_under_way = True
+            self._renewals.move(plan, plan.renewal, None)
+            plan.renewal, plan.is_under_way = None, True
         self._under_way += len(near)
         return Due([plan.key for plan in near], changed)
 
@@ -151,42 +157,6 @@ class Renewer:
             plan.renew_at = min(plan.renew_at, now)
             self._schedule(plan)
 
-    def _next_to_renew(self) -> "_Plan | None":
-        found, void = None, 0
-        for entry in self._renewals:
-            if (plan := self._plans.get(entry[1])) and plan.renewal is entry:
-                found = plan
-                break
-            void += 1
-        del self._renewals[:void]
-        return found
-
-    def _next_to_turn(self, until: float) -> "_Plan | None":
-        turns = self._turns
-        while turns and (entry := turns[0])[0] <= until:
-            if (plan := self._plans.get(entry[1])) is None or plan.turn is not entry:
-                heappop(turns)
-            elif (at := plan.turns_at()) == entry[0]:
-                return plan
-            else:
-                plan.turn = (at, plan.key)
-                heapreplace(turns, plan.turn)
-        return None
-
-    def _take_near(self, now: int) -> list["_Plan"]:
-        """Takes the leases whose renewal is due now or soon, so that one write carries all."""
-        count = bisect_left(self._renewals, (now + _TOGETHER_MAX + 1,))
-        near, later = [], []
-        for entry in self._renewals[:count]:
-            if (plan := self._plans.get(entry[1])) and plan.renewal is entry:
-                if entry[0] - now <= plan.early_max:
-                    plan.renewal = None
-                    near.append(plan)
-                else:
-                    later.append(entry)
-        self._renewals[:count] = later
-        return near
-
     def _changed(self, plan: "_Plan", before: Facts) -> Facts | None:
         facts = plan.facts
         if facts.loss is None:
@@ -196,13 +166,45 @@ class Renewer:
         return facts if facts.deadline != before.deadline or facts != before else None
 
     def _schedule(self, plan: "_Plan") -> None:
-        if not plan.is_under_way and (plan.renewal is None or plan.renewal[0] != plan.renew_at):
-            plan.renewal = entry = (plan.renew_at, plan.key)
-            insort(self._renewals, entry)
-        at = plan.turns_at()
-        if plan.turn is None or at < plan.turn[0]:
-            plan.turn = entry = (at, plan.key)
-            heappush(self._turns, entry)
+        if not plan.is_under_way:
+            self._renewals.move(plan, plan.renewal, plan.renew_at)
+            plan.renewal = plan.renew_at
+        self._turns.move(plan, plan.turn, turn := plan.turns_at())
+        plan.turn = turn
+
+
+class _Timetable:
+    """A time for each plan. A change costs the same however many plans there are."""
+
+    def __init__(self) -> None:
+        # The slots that aren't empty, by their numbers, and those numbers in order.
+        self._slots: dict[int, dict[_Plan, int]] = {}
+        self._numbers: list[int] = []
+
+    def move(self, plan: "_Plan", old: int | None, new: int | None) -> None:
+        """Changes a plan's time. `None` means that it has none."""
+        if old is not None and (slot := self._slots.get(number := old >> _SLOT_BITS)):
+            slot.pop(plan, None)
+            if not slot:
+                del self._slots[number], self._numbers[bisect_left(self._numbers, number)]
+        if new is not None:
+            if slot := self._slots.get(number := new >> _SLOT_BITS):
+                slot[plan] = new
+            else:
+                insort(self._numbers, number)
+                self._slots[number] = {plan: new}
+
+    def first(self, until: float) -> int | None:
+        """Returns the earliest time, if it is before `until`."""
+        if not self._numbers or self._numbers[0] << _SLOT_BITS >= until:
+            return None
+        first = min(self._slots[self._numbers[0]].values())
+        return first if first < until else None
+
+    def near(self, until: int) -> Iterator["_Plan"]:
+        """Returns the plans up to a time, and the rest of that time's slot."""
+        numbers = self._numbers[: bisect_right(self._numbers, until >> _SLOT_BITS)]
+        return chain.from_iterable(self._slots[number] for number in numbers)
 
 
 class _Plan:
@@ -223,22 +225,19 @@ class _Plan:
     )
 
     def __init__(self, key: int, timing: Timing, term: Term, jitter: int) -> None:
-        deadline = timing.deadline(term.sent_at, term.remaining)
-        doubt_at = None if term.is_final else min(term.sent_at + timing.doubt_after, deadline)
-        self.key, self.timing = key, timing
-        self.facts = Facts(deadline, doubt_at, term.is_final, is_at_limit=term.is_at_limit)
+        self.key, self.timing, self.facts = key, timing, term.facts(timing)
         self.is_under_way = False
         earlier = timing.renew_every // (10 * JITTER_MAX) * min(jitter, JITTER_MAX)
         self._renew_every = timing.renew_every - earlier
         # A repeated grant has less than its TTL left, and is renewed sooner.
         self.renew_at = term.sent_at + min(self._renew_every, term.remaining // 3)
         # How much earlier than that a renewal may go, together with one that is due.
-        self.early_max = timing.renew_every // 20
+        self.early_max = min(timing.renew_every // 20, _TOGETHER_MAX)
         self.failed_in_a_row = 0
         self._is_doubted = False
-        # Its entries in the renewer's schedules.
-        self.renewal: _Entry | None = None
-        self.turn: _Entry | None = None
+        # Its times in the renewer's timetables.
+        self.renewal: int | None = None
+        self.turn: int | None = None
 
     def turns_at(self) -> int:
         """Returns when the state changes by time alone."""
@@ -261,7 +260,6 @@ class _Plan:
             self.facts = replace(self.facts, is_failing=True)
 
     def answered(self, renewal: Renewal, now: int) -> None:
-        # Each renewal passes through here, and a comparison costs a fifth of `min` or `max`.
         old = self.facts
         if not isinstance(renewal, Term):
             if isinstance(renewal, Loss):
@@ -271,19 +269,16 @@ class _Plan:
             # A lost lease stays lost, even if a good answer comes late.
             self.time_passed(now)
             return
-        sent_at = renewal.sent_at
-        deadline = self.timing.deadline(sent_at, renewal.remaining)
+        sent_at, new = renewal.sent_at, renewal.facts(self.timing)
         # The server never shortens a lease, so the later of two deadlines is right.
-        deadline = deadline if deadline > old.deadline else old.deadline
-        # Only an answer that moves the deadline shows that the hold limit was raised.
-        is_final = renewal.is_final or (old.is_final and deadline == old.deadline)
-        doubt_at = None
-        if not is_final:
-            doubt_at = sent_at + self.timing.doubt_after
-            doubt_at = doubt_at if doubt_at < deadline else deadline
-            if old.doubt_at is not None and old.doubt_at > doubt_at:
-                doubt_at = old.doubt_at
-        self.facts = Facts(deadline, doubt_at, is_final)
+        if new.deadline <= old.deadline:
+            # Only an answer that moves the deadline shows that the hold limit was raised.
+            is_final = new.is_final or old.is_final
+            doubt_at = None if is_final else min(sent_at + self.timing.doubt_after, old.deadline)
+            new = Facts(old.deadline, doubt_at, is_final)
+        if old.doubt_at is not None and new.doubt_at is not None and old.doubt_at > new.doubt_at:
+            new = replace(new, doubt_at=old.doubt_at)
+        self.facts = new
         # After a late answer the next renewal may be due at once, but never earlier than planned.
         if (renew_at := sent_at + self._renew_every) > self.renew_at:
             self.renew_at = renew_at

@@ -8,6 +8,7 @@ import base64
 import re
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import TypeAlias
 from urllib.parse import unquote_to_bytes
 
@@ -199,7 +200,7 @@ class Granted:
         )
 
 
-@dataclass(slots=True)
+@dataclass(frozen=True, slots=True)
 class Renewed:
     ttl_ms: int
     is_final: bool
@@ -350,11 +351,8 @@ Outcome: TypeAlias = (
 )
 
 
-@dataclass(slots=True)
-class Answer:
-    tag: int | None
-    resource: str | None
-    outcome: Outcome
+# The tag, the resource and the outcome.
+Answer: TypeAlias = tuple[int | None, str | None, Outcome]
 
 
 class BadAnswer(Exception):
@@ -367,18 +365,19 @@ def parse(line: bytes) -> Answer | None:
     line = line.removesuffix(b"\r")
     if len(line) > ANSWER_BYTES_MAX:
         raise BadAnswer("the end of the line")
-    text = _utf8("the text", line)
+    try:
+        text = line.decode()
+    except UnicodeDecodeError:
+        raise BadAnswer("the text") from None
     # Nearly all lines have one of these forms, and a match is faster than a look at each field.
     if usual := _USUAL_RENEWAL.fullmatch(text):
         key, ttl_ms, number = usual.groups()
-        return Answer(int(number), key, Renewed(int(ttl_ms), False, 0))
+        return int(number), key, _usual_renewal(ttl_ms)
     if usual := _USUAL_GRANT.fullmatch(text):
         key, token, lease_id, ttl_ms, number = usual.groups()
-        return Answer(
-            int(number), key, Granted(int(token), lease_id, int(ttl_ms), False, int(token))
-        )
+        return int(number), key, Granted(int(token), lease_id, int(ttl_ms), False, int(token))
     if usual := _USUAL_RELEASE.fullmatch(text):
-        return Answer(int(usual[2]), usual[1], Released(False))
+        return int(usual[2]), usual[1], Released(False)
     result, *words = text.split(" ")
     if result not in _RESULTS:
         if len(result) == 1 and "A" <= result <= "Z":
@@ -394,7 +393,13 @@ def parse(line: bytes) -> Answer | None:
         case _:
             raise BadAnswer("the operation")
     fields = _Fields([word.split("=", 1) for word in named if "=" in word])
-    return Answer(tag, resource, _outcome(result, op, fields))
+    return tag, resource, _outcome(result, op, fields)
+
+
+@lru_cache(maxsize=64)
+def _usual_renewal(ttl_ms: str) -> Renewed:
+    """Equal answers are one object, so a batch of them is recognised and applied together."""
+    return Renewed(int(ttl_ms), False, 0)
 
 
 class _Fields(dict[str, str]):
@@ -570,12 +575,8 @@ def _decode(what: str, raw: str) -> str:
         return raw
     if _BADLY_CODED.search(raw):
         raise BadAnswer(what)
-    return _utf8(what, unquote_to_bytes(raw))
-
-
-def _utf8(what: str, raw: bytes) -> str:
     try:
-        return raw.decode()
+        return unquote_to_bytes(raw).decode()
     except UnicodeDecodeError:
         raise BadAnswer(what) from None
 

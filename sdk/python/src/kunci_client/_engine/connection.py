@@ -164,7 +164,7 @@ class Connection(asyncio.BufferedProtocol):
             self._use_room()
 
     def _receive(self, answer: wire.Answer) -> None:
-        outcome = answer.outcome
+        tag, resource, outcome = answer
         if isinstance(outcome, wire.Refusal) and outcome.code == "unauthenticated":
             has_none = self._shown is None
             outcome.detail = outcome.detail + self._token.advice() if has_none else _TOKEN_REFUSED
@@ -174,7 +174,7 @@ class Connection(asyncio.BufferedProtocol):
                 return
         if self.greeting is None:
             self._greet(outcome)
-        elif answer.tag is None:
+        elif tag is None:
             if isinstance(outcome, wire.Ended):
                 self._on_ended(outcome)
             elif isinstance(outcome, wire.Members):
@@ -184,10 +184,10 @@ class Connection(asyncio.BufferedProtocol):
             elif isinstance(outcome, wire.Refusal):
                 # A refusal without a tag is about the whole connection.
                 self.close(describe(outcome))
-        elif call := self._unanswered.get(answer.tag):
-            if answer.resource != call.request.resource and answer.resource is not None:
+        elif call := self._unanswered.get(tag):
+            if resource != call.request.resource and resource is not None:
                 raise wire.BadAnswer("the key")
-            del self._unanswered[answer.tag]
+            del self._unanswered[tag]
             call.listener(call, outcome)
 
     def _greet(self, outcome: wire.Outcome) -> None:

@@ -2,11 +2,17 @@
 
 from collections.abc import Callable
 from functools import partial
+from typing import TypeAlias
 
 from .. import _wire as wire
+from .._clock import MS
+from .._renewer import Term
 from .call import Call, NoAnswer
 from .links import Links
 from .tries import Tries
+
+# The keys of renewals that were sent together and have got the same answer, with their term.
+Renewals: TypeAlias = tuple[Term, list[int]]
 
 
 class FirstTries:
@@ -18,12 +24,14 @@ class FirstTries:
     def __init__(
         self,
         links: Links,
-        on_renewed: Callable[[list[tuple[Call, wire.Renewed]]], None],
+        on_renewed: Callable[[list[Renewals]], None],
         go_on: Callable[[int, Tries], None],
     ) -> None:
         self._links, self._on_renewed, self._go_on = links, on_renewed, go_on
         self._calls: dict[int, Call] = {}
-        self._renewed: list[tuple[Call, wire.Renewed]] = []
+        self._renewed: list[Renewals] = []
+        # The answer that the last of those have got.
+        self._answer: wire.Renewed | None = None
 
     def send(self, requests: dict[int, wire.Request], within: float) -> None:
         """Sends requests over one link, with one reading of the clock and one timer."""
@@ -49,7 +57,12 @@ class FirstTries:
             if not self._renewed:
                 self._links.note_leader(call.link, call.link.node)
                 self._links.loop.call_soon(self._pass_on)
-            self._renewed.append((call, result))
+            elif result is self._answer and call.sent_at == self._renewed[-1][0].sent_at:
+                self._renewed[-1][1].append(call.key)
+                return
+            self._answer = result
+            term = Term(call.sent_at, result.ttl_ms * MS, result.is_final, result.queue)
+            self._renewed.append((term, [call.key]))
         else:
             tries = Tries(self._links, call.request)
             tries.take_over(call, result)

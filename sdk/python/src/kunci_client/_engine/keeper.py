@@ -10,6 +10,7 @@ deadline. Such a session is kept if it has only waiters. With a lost lock it mus
 
 import asyncio
 import itertools
+import math
 import random
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable
@@ -25,9 +26,8 @@ from .._reserve import spend_reserve
 from .._state import EXPLANATIONS, OWN_LOSSES, Facts, Loss
 from .._timing import Timing
 from .base import BaseEngine
-from .call import Call
 from .connection import LATE_ANSWER_WITHIN
-from .first_tries import FirstTries
+from .first_tries import FirstTries, Renewals
 from .give_up import expire_in_session
 from .lease import End, Lease
 from .links import Links
@@ -261,16 +261,16 @@ class Keeper:
         self._renewer.hurry(self._clock())
         self._set_timer()
 
-    def tick(self, renewed: Iterable[tuple[Call, wire.Renewed]] = ()) -> None:
+    def tick(self, renewed: Iterable[Renewals] = ()) -> None:
         """Publishes what answers and time have changed, and starts the renewals that are due."""
         self.stop_timer()
         now = self._clock()
-        for call, answer in renewed:
-            if lease := self.leases.get(call.key):
-                lease.queue_length = answer.queue
-                term = Term(call.sent_at, answer.ttl_ms * MS, answer.is_final)
-                if facts := self._renewer.told(call.key, term, now):
-                    self._tell_holder(lease, facts)
+        for term, keys in renewed:
+            for key in keys:
+                if lease := self.leases.get(key):
+                    lease.queue_length = term.queue_length
+                    if facts := self._renewer.told(key, term, now):
+                        self._tell_holder(lease, facts)
         due = self._renewer.due(now)
         for key, facts in due.changed:
             # The loss of a session takes its single leases along.
@@ -299,15 +299,14 @@ class Keeper:
             self._timer = None
 
     def _set_timer(self) -> None:
-        if (wake_at := self._renewer.wake_at()) is None:
-            return
-        if self._timer is None or wake_at < self._rings_at:
+        until = math.inf if self._timer is None else self._rings_at
+        if (wake_at := self._renewer.wake_at(until)) is not None:
             self.stop_timer()
             now = self._clock()
             self._rings_at = min(wake_at, now + _TICK)
             self._timer = self._loop.call_later((self._rings_at - now) / SECOND, self._tick_or_fail)
 
-    def _tick_or_fail(self, renewed: Iterable[tuple[Call, wire.Renewed]] = ()) -> None:
+    def _tick_or_fail(self, renewed: Iterable[Renewals] = ()) -> None:
         try:
             self.tick(renewed)
         except Exception as error:
