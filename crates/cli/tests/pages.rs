@@ -114,9 +114,9 @@ fn metrics_that_the_pages_for_operators_name_exist() {
 }
 
 #[test]
-fn the_page_has_the_kinds_of_events_that_the_metric_counts() {
+fn events_have_the_same_kinds_on_both_pages() {
     let http = std::fs::read_to_string(root().join("docs/http.md")).unwrap();
-    let metrics = kunci_server::metrics::table();
+    let metrics = std::fs::read_to_string(root().join("docs/metrics.md")).unwrap();
     let row = metrics.lines().find(|line| line.starts_with("| `kunci_events_total`")).unwrap();
     let counted: BTreeSet<_> =
         row.split_once("by kind as in").unwrap().1.split('`').skip(3).step_by(2).collect();

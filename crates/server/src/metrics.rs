@@ -11,7 +11,7 @@ mod row;
 mod sources;
 mod tables;
 
-pub use page::{page, table};
+pub use page::page;
 pub(crate) use protocol::{ForeignMeasures, ProtocolMeasures};
 pub(crate) use recent::{RecentSamples, SAMPLE_EVERY, sample};
 pub(crate) use requests::{RequestOperation, RequestOutcome};

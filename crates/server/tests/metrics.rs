@@ -3,7 +3,7 @@
 use kunci_harness::http_node::cluster::{replace, three};
 use kunci_harness::http_node::{Node, until};
 use kunci_harness::virtual_time;
-use kunci_server::metrics::{page, table};
+use kunci_server::metrics::page;
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -47,7 +47,7 @@ async fn there_are_as_many_series_with_many_names_as_with_one() {
     assert!(!after.text.contains("n299") && !after.text.contains("c299"));
 }
 
-/// The page only names the metrics, so a member must show each, with its help and the labels that the table says.
+/// Every number of the page is shown by a member, with the labels that the page says.
 #[virtual_time::test]
 async fn a_node_shows_every_metric_of_the_page_with_its_labels() {
     let (node, other) = tokio::join!(Node::start(), Node::start());
@@ -55,12 +55,11 @@ async fn a_node_shows_every_metric_of_the_page_with_its_labels() {
     assert!(!alone.contains("kunci_cell_"), "{alone}");
     crate::cells::join(&node, "eu", &other).await;
     let of_cell = node.get("/metrics").await.text;
-    for row in table().lines() {
+    for row in page().lines().filter(|row| row.starts_with("| `kunci_") || row.starts_with("| `process_")) {
         let mut cells = row.split('|').map(str::trim).skip(1);
         let [name, kind, labels] = [(); 3].map(|()| cells.next().unwrap());
         let name = name.trim_matches('`');
         let text = if name.starts_with("kunci_cell_") { &of_cell } else { &alone };
-        assert!(text.contains(&format!("# HELP {name} ")), "{name} has no help");
         assert!(text.contains(&format!("# TYPE {name} {kind}\n")), "{name} isn't shown as a {kind}");
         let labels = labels.split("; ").filter_map(|label| label.split('`').nth(1));
         let labels: BTreeSet<&str> = labels.collect();

@@ -25,10 +25,10 @@ fn metrics_in(text: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// The names of all metrics, each with its type.
+/// The names that docs/metrics.md has, each with its type.
 fn metrics_there_are() -> Vec<(String, String)> {
-    let table = kunci_server::metrics::table();
-    let rows = table.lines().filter_map(|line| {
+    let page = read("docs/metrics.md");
+    let rows = page.lines().filter_map(|line| {
         let mut cells = line.strip_prefix("| `")?.split('|');
         Some((cells.next()?.trim().trim_matches('`').to_owned(), cells.next()?.trim().to_owned()))
     });
@@ -47,7 +47,7 @@ fn each_alert_comes_when_it_should() {
 #[test]
 fn rules_and_panels_name_only_metrics_that_there_are() {
     let there = metrics_there_are();
-    assert!(there.len() > 40, "only {} metrics are in the table", there.len());
+    assert!(there.len() > 40, "only {} metrics are in docs/metrics.md", there.len());
     let is_there = |name: &str| {
         let parts = ["_bucket", "_count", "_sum"].into_iter().filter_map(|part| name.strip_suffix(part));
         let mut histograms = parts.map(|base| (base, "histogram"));

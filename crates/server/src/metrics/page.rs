@@ -1,4 +1,4 @@
-//! Generates `docs/metrics.md`, and the table of all metrics with which tests compare nodes, alerts and pages.
+//! Generates `docs/metrics.md`.
 
 use super::row::{Label, MetricKind, Row, Section};
 use super::tables;
@@ -8,16 +8,13 @@ const HEAD: &str = "\
 # Metrics
 
 `GET /metrics` on any node gives that node's metrics in Prometheus' text format, version 0.0.4. The node answers by itself,
-even without a quorum, and before it belongs to a cluster. [The files to deploy](../deploy/README.md) include a scrape
-configuration, alerts and a dashboard.
+even without a quorum, and before it belongs to a cluster.
 
-This page lists the metrics by topic. The node itself gives the meaning, the type and the labels of each:
-
-```console
-$ curl -s localhost:7400/metrics | grep kunci_contended_resources
-# HELP kunci_contended_resources Resources with a queue.
-# TYPE kunci_contended_resources gauge
-kunci_contended_resources 0
+```yaml
+scrape_configs:
+  - job_name: kunci
+    static_configs:
+      - targets: [node-1:7400, node-2:7400, node-3:7400]
 ```
 
 No metric has a label for a resource, namespace, owner, client or address, so the number of series doesn't grow with the number of
@@ -36,33 +33,28 @@ How to add up a metric over the nodes depends on what it counts:
 Counters begin at 0 with the process. All of them are there from the start, so that Prometheus sees the first failure as an
 increase.
 
-<!-- Generated: KUNCI_BLESS=1 cargo test -p kunci-server metrics -->
+This page is made from the code: `KUNCI_BLESS=1 cargo test -p kunci-server metrics` writes it.
 ";
 
 /// The text of `docs/metrics.md`.
 pub fn page() -> String {
     let mut page = HEAD.to_owned();
     for Section { title, rows, below } in tables::ALL {
-        let names: Vec<String> = rows.iter().map(|row| format!("`{}`", row.name)).collect();
         // Writing to a `String` can't fail.
-        let _ = write!(page, "\n## {title}\n\n{}\n{below}", names.join(", "));
+        let _ =
+            write!(page, "\n## {title}\n\n| metric | type | labels | meaning |\n| --- | --- | --- | --- |\n");
+        for Row { name, kind, labels, meaning, .. } in rows {
+            let kind = match kind {
+                MetricKind::Counter => "counter",
+                MetricKind::Gauge => "gauge",
+                MetricKind::Histogram => "histogram",
+            };
+            let labels: Vec<String> = labels.iter().map(in_words).collect();
+            let _ = writeln!(page, "| `{name}` | {kind} | {} | {meaning} |", labels.join("; "));
+        }
+        page.push_str(below);
     }
     page
-}
-
-/// A row of Markdown for each metric: its name, its type, its labels with their values, and its meaning.
-pub fn table() -> String {
-    let mut table = String::new();
-    for Row { name, kind, labels, meaning, .. } in tables::ALL.iter().flat_map(|section| section.rows) {
-        let kind = match kind {
-            MetricKind::Counter => "counter",
-            MetricKind::Gauge => "gauge",
-            MetricKind::Histogram => "histogram",
-        };
-        let labels: Vec<String> = labels.iter().map(in_words).collect();
-        let _ = writeln!(table, "| `{name}` | {kind} | {} | {meaning} |", labels.join("; "));
-    }
-    table
 }
 
 fn in_words(Label { name, values }: &Label) -> String {

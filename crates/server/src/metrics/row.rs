@@ -36,7 +36,7 @@ pub(super) struct Label {
 pub(super) struct Section {
     pub(super) title: &'static str,
     pub(super) rows: &'static [Row],
-    /// What the page says below their names.
+    /// What the page says below the table.
     pub(super) below: &'static str,
 }
 

@@ -92,10 +92,10 @@ fn expressions() -> Vec<String> {
     found
 }
 
-/// Each metric of the server's table, with the values that it lists for a label.
+/// Each metric of docs/metrics.md with the values that it lists for a label.
 fn documented() -> Vec<(String, Lists)> {
-    let table = kunci_server::metrics::table();
-    let rows = table.lines().filter_map(|line| {
+    let page = read("docs/metrics.md");
+    let rows = page.lines().filter_map(|line| {
         let cells: Vec<&str> = line.strip_prefix("| `")?.split(" | ").collect();
         let [name, kind, labels, ..] = cells[..] else { return None };
         let is_metric = ["counter", "gauge", "histogram"].contains(&kind);
@@ -144,7 +144,7 @@ fn a_fresh_node_shows_every_series_that_alerts_panels_and_docs_name() {
         for labels in one_each.chain([Labels::new()]) {
             looked_for += 1;
             if !is_there(&name, &labels) {
-                missing.push(format!("the table of metrics: {name}{labels:?}"));
+                missing.push(format!("docs/metrics.md: {name}{labels:?}"));
             }
         }
     }

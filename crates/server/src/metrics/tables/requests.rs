@@ -5,8 +5,8 @@ use crate::metrics::row::{Row, Section, Unit, label};
 pub(super) const SECTION: Section = Section { title: "Requests", rows: ROWS, below: BELOW };
 
 const BELOW: &str = "
-The label `op` is `acquire`, `renew`, `renew_many` (one HTTP call about many leases), `keep` (of a session), `release`, `cancel`,
-`transfer`, `force_release` or `read` (status, queue, history, lists, closures, policy). The label `outcome` is one of:
+`op` is `acquire`, `renew`, `renew_many` (one HTTP call about many leases), `keep` (of a session), `release`, `cancel`, `transfer`,
+`force_release` or `read` (status, queue, history, lists, closures, policy). `outcome` is one of:
 
 | outcome | of | meaning |
 | --- | --- | --- |
