@@ -86,9 +86,7 @@ class Links:
 
     async def first_lookup(self) -> None:
         """Waits for a new client's name lookups, so that they don't use up a request's time."""
-        while any(link.is_before_first_lookup for link in self.usable()):
-            if self.view.links_up:
-                return
+        while not self.view.links_up and any(link.is_before_first_lookup for link in self.usable()):
             self.view.link_settled.clear()
             await self.view.link_settled.wait()
 
