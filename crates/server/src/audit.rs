@@ -12,6 +12,7 @@ mod denied;
 mod files;
 mod held;
 mod line;
+mod name_index;
 mod ordinary;
 mod outcome;
 mod project;
@@ -33,11 +34,13 @@ pub use dates::time_ms;
 pub use files::{AuditFile, CURRENT, files_of};
 pub use held::{AuditedLease, Doubt, HeldAt, HolderSearch};
 pub use line::fingerprint;
+pub(crate) use name_index::NameIndex;
 pub(crate) use outcome::code_of_limit;
 pub use read::{Backward, Forward};
 pub use scan::AuditCursor;
 pub(crate) use scan::{AuditScan, ScanStart};
-pub use search::{FoundRecords, Search, SearchFilter};
+pub(crate) use search::Search;
+pub use search::SearchFilter;
 pub use sieve::LineSieve;
 
 use kunci_core::command::Command;
@@ -119,6 +122,7 @@ pub struct AuditCounts {
 #[derive(Clone)]
 pub struct Audit {
     queue: Arc<Queue>,
+    names: NameIndex,
     settings: watch::Sender<AuditSettings>,
     leaders: Leaders,
     /// Whether the last entry was left out, so that its gap record covers the next one too.
@@ -136,9 +140,14 @@ impl Audit {
 
     fn with_queue(queue: Arc<Queue>, settings: AuditSettings) -> io::Result<Self> {
         let leaders = settings.leaders;
-        let audit =
-            Self { queue, settings: watch::Sender::new(settings), leaders, is_in_gap: Arc::default() };
-        writer::start(Arc::clone(&audit.queue), audit.settings.subscribe())?;
+        let audit = Self {
+            queue,
+            names: NameIndex::default(),
+            settings: watch::Sender::new(settings),
+            leaders,
+            is_in_gap: Arc::default(),
+        };
+        writer::start(Arc::clone(&audit.queue), audit.names(), audit.settings.subscribe())?;
         Ok(audit)
     }
 
@@ -184,6 +193,11 @@ impl Audit {
     /// The directory that the files are in.
     pub fn directory(&self) -> PathBuf {
         self.settings.borrow().directory.clone()
+    }
+
+    /// The resources that the newest lines are about.
+    pub(crate) fn names(&self) -> NameIndex {
+        self.names.clone()
     }
 
     /// Counts of recorded and missing events.

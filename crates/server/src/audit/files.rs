@@ -2,6 +2,7 @@
 //!
 //! When old files are deleted, selected lines of them are kept in one file, called the reduced file.
 
+use super::name_index::FileId;
 use super::ordinary::{OrdinaryRuns, RunsByFile};
 use kunci_process::files;
 use kunci_replica::ClusterId;
@@ -90,6 +91,7 @@ fn replaced_and_others(directory: &Path) -> io::Result<(Vec<AuditFile>, Vec<Audi
 pub(super) struct Current {
     directory: PathBuf,
     file: File,
+    id: FileId,
     bytes: u64,
     unsynced: u64,
     runs: OrdinaryRuns,
@@ -109,15 +111,27 @@ impl Current {
         // Syncs the names of this file and the one before it. Otherwise a power cut could lose both, even though their content
         // was synced.
         sync_names(directory);
-        let bytes = file.metadata()?.len();
+        let metadata = file.metadata()?;
+        let (id, bytes) = (FileId::of(&metadata), metadata.len());
         if bytes == 0 {
             file.set_permissions(Permissions::from_mode(0o640))?;
         }
-        Ok(Self { directory: directory.to_owned(), file, bytes, unsynced: 0, runs: OrdinaryRuns::default() })
+        Ok(Self {
+            directory: directory.to_owned(),
+            file,
+            id,
+            bytes,
+            unsynced: 0,
+            runs: OrdinaryRuns::default(),
+        })
     }
 
     pub(super) fn bytes(&self) -> u64 {
         self.bytes
+    }
+
+    pub(super) fn id(&self) -> FileId {
+        self.id
     }
 
     pub(super) fn file(&self) -> &File {

@@ -136,6 +136,14 @@ impl Backward {
         }
     }
 
+    /// Skips to the line that ends at an offset of the file that is being read.
+    pub(super) fn skip_to(&mut self, offset: u64) {
+        if let Some((_, left)) = self.files.last_mut() {
+            self.block.truncate(usize::try_from(offset.saturating_sub(*left)).unwrap_or(usize::MAX));
+            *left = offset.min(*left);
+        }
+    }
+
     /// Like `next`, but also returns where the line begins in its file.
     pub(super) fn next_with_begin(&mut self) -> io::Result<Option<PlacedRecord<'_>>> {
         loop {

@@ -4,7 +4,8 @@
 //! is exact also among records that have no such place, and nothing is read twice.
 
 use super::files::files_of;
-use super::read::{BLOCK_BYTES, Backward, read_line, wall_time_of};
+use super::name_index::NameIndex;
+use super::read::{BLOCK_BYTES, Backward, PlacedRecord, read_line, wall_time_of};
 use super::search::SearchFilter;
 use super::sieve::LineSieve;
 use kunci_api::wire::{AuditRecord, AuditScanBody};
@@ -61,13 +62,17 @@ type NumberedFiles = [(u64, PathBuf)];
 
 impl AuditScan {
     /// Returns a page, and the cursor that is its `next`.
-    pub(crate) fn run(&self, directory: &Path) -> io::Result<(AuditScanBody, AuditCursor)> {
+    pub(crate) fn run(
+        &self,
+        directory: &Path,
+        names: &NameIndex,
+    ) -> io::Result<(AuditScanBody, AuditCursor)> {
         for _ in 0..3 {
             let (files, mut page) = (numbered_files(directory)?, AuditScanBody::default());
             let next = match self.start {
                 ScanStart::End => files.last().map_or(Ok(AuditCursor::default()), end_of),
                 ScanStart::After(cursor) => self.forward(&files, cursor, &mut page),
-                ScanStart::Before(cursor) => self.backward(&files, cursor, &mut page),
+                ScanStart::Before(cursor) => self.backward(&files, names, cursor, &mut page),
             };
             // After a rotation, the current file's name may have opened its successor.
             if numbered_files(directory)? == files {
@@ -111,19 +116,30 @@ impl AuditScan {
     fn backward(
         &self,
         files: &NumberedFiles,
+        names: &NameIndex,
         from: AuditCursor,
         page: &mut AuditScanBody,
     ) -> io::Result<AuditCursor> {
         if let Some((_, path)) = files.iter().find(|(number, _)| *number == from.file) {
             let file = File::open(path)?;
-            let start = from.offset.min(file.metadata()?.len());
+            let metadata = file.metadata()?;
+            let unsought = self.sought.resource.as_ref().map(|name| names.parts_without(name, &metadata));
+            let mut unsought = unsought.unwrap_or_default();
+            let (start, mut skipped) = (from.offset.min(metadata.len()), 0);
             let (mut lines, sieve) = (Backward::open_file(file, start), LineSieve::of(&self.sought));
-            while let Some(placed) = lines.next_with_begin()? {
-                self.take(placed.line, &sieve, page);
-                if page.records.len() >= self.limit || start - placed.begins >= SCANNED_BYTES_MAX {
-                    return Ok(AuditCursor { offset: placed.begins, ..from });
+            while let Some(PlacedRecord { line, begins, .. }) = lines.next_with_begin()? {
+                self.take(line, &sieve, page);
+                if page.records.len() >= self.limit || start - begins - skipped >= SCANNED_BYTES_MAX {
+                    return Ok(AuditCursor { offset: begins, ..from });
                 }
-                lines.skip_unsought(&sieve);
+                unsought.truncate(unsought.partition_point(|part| part.start < begins));
+                match unsought.last().filter(|part| begins <= part.end) {
+                    Some(part) => {
+                        skipped += begins - part.start;
+                        lines.skip_to(part.start);
+                    }
+                    None => lines.skip_unsought(&sieve),
+                }
             }
         }
         files.iter().rfind(|(number, _)| *number < from.file).map_or(Ok(AuditCursor::default()), end_of)
@@ -189,7 +205,7 @@ mod tests {
         let mut tokens = Vec::new();
         loop {
             let (page, next) = AuditScan { sought: SearchFilter::default(), start: start(*cursor), limit: 3 }
-                .run(directory)
+                .run(directory, &NameIndex::default())
                 .unwrap();
             tokens.extend(page.records.iter().map(|record| record.fencing_token.unwrap_or(0)));
             if std::mem::replace(cursor, next) == *cursor {

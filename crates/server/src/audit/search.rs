@@ -1,5 +1,6 @@
 //! Searches the audit log with a filter, reading a limited number of bytes.
 
+use super::name_index::NameIndex;
 use super::queued_key::lock_of_key;
 use super::read::{text_in_head, wall_time_of};
 use super::scan::{AuditCursor, AuditScan, ScanStart};
@@ -95,34 +96,32 @@ fn ip_of(record: &AuditRecord) -> Option<IpAddr> {
 
 /// A search from the newest record to the oldest.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Search {
-    pub sought: SearchFilter,
+pub(crate) struct Search {
+    pub(crate) sought: SearchFilter,
     /// Where it begins; `None` for the end of the log.
-    pub before: Option<AuditCursor>,
+    pub(crate) before: Option<AuditCursor>,
     /// The most records in the result.
-    pub limit: usize,
+    pub(crate) limit: usize,
     /// About the most bytes to read.
-    pub bytes_max: u64,
+    pub(crate) bytes_max: u64,
 }
 
 /// The result of a search.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FoundRecords {
+pub(crate) struct FoundRecords {
     /// The records, newest first.
-    pub records: Vec<AuditRecord>,
+    pub(crate) records: Vec<AuditRecord>,
     /// Where the next search goes on, unless all files were read.
-    pub next: Option<AuditCursor>,
+    pub(crate) next: Option<AuditCursor>,
     /// How many bytes were looked through.
-    pub scanned_bytes: u64,
+    pub(crate) scanned_bytes: u64,
 }
 
 impl Search {
     /// Looks through the files of a directory.
-    ///
-    /// # Errors
-    /// When they can't be read.
-    pub fn run(&self, directory: &Path) -> io::Result<FoundRecords> {
-        let scan = |start, limit| AuditScan { sought: self.sought.clone(), start, limit }.run(directory);
+    pub(crate) fn run(&self, directory: &Path, names: &NameIndex) -> io::Result<FoundRecords> {
+        let scan =
+            |start, limit| AuditScan { sought: self.sought.clone(), start, limit }.run(directory, names);
         let mut found = FoundRecords::default();
         let mut cursor = self.before.map_or_else(|| scan(ScanStart::End, 0).map(|(_, end)| end), Ok)?;
         while cursor != AuditCursor::default() {
@@ -183,7 +182,7 @@ mod tests {
         let mut search = Search { limit: 1, bytes_max: u64::MAX, ..Search::default() };
 
         for owner in ["c", "b", "a"] {
-            let found = search.run(directory.path()).unwrap();
+            let found = search.run(directory.path(), &NameIndex::default()).unwrap();
             assert_eq!(Vec::from_iter(found.records.into_iter().filter_map(|record| record.owner)), [owner]);
             search.before = found.next;
         }
@@ -199,7 +198,7 @@ mod tests {
         let mut search = Search { sought, before: None, limit: 100, bytes_max: 200_000 };
         let mut seen = Vec::new();
         loop {
-            let found = search.run(directory.path()).unwrap();
+            let found = search.run(directory.path(), &NameIndex::default()).unwrap();
             assert!(found.records.len() <= 100);
             seen.extend(found.records.into_iter().map(|record| record.at.clone().unwrap()));
             match found.next {

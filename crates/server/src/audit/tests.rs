@@ -307,7 +307,7 @@ async fn a_flood_of_grants_does_not_wash_out_a_forced_release() {
     }
     let sought = SearchFilter { kinds: vec!["forced".to_owned()], ..SearchFilter::default() };
     let search = Search { sought, before: None, limit: 10, bytes_max: u64::MAX };
-    let found = search.run(directory.path()).unwrap().records;
+    let found = search.run(directory.path(), &NameIndex::default()).unwrap().records;
     assert_eq!(found.len(), 1, "{found:?}");
     assert_eq!((found[0].at.as_deref(), found[0].reason.as_deref()), (Some("2.0"), Some("stuck")));
     let places = files_of(directory.path()).unwrap();
@@ -334,8 +334,9 @@ async fn the_audit_log_of_another_cluster_goes_into_a_directory_of_its_own() {
         stop(audit).await;
     }
 
-    let found =
-        Search { limit: 1_000, bytes_max: u64::MAX, ..Search::default() }.run(directory.path()).unwrap();
+    let found = Search { limit: 1_000, bytes_max: u64::MAX, ..Search::default() }
+        .run(directory.path(), &NameIndex::default())
+        .unwrap();
     assert_eq!(found.records.iter().find_map(|record| record.at.as_deref()), Some("2.4"));
     assert!(found.records.is_sorted_by(|newer, older| newer.at >= older.at), "{found:?}");
     let apart = |cluster: &str| directory.path().join(format!("audit-of-{cluster}"));

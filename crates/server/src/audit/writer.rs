@@ -4,6 +4,7 @@
 //! lock waits for this thread.
 
 use super::files::{Current, free_bytes, on_one_disk, set_apart};
+use super::name_index::NameIndex;
 use super::ordinary::RunsByFile;
 use super::project::Projector;
 use super::queue::{AuditInput, MissingRecords, Queue, QueueItem};
@@ -35,7 +36,11 @@ const ROOM_BYTES: u64 = 128 << 20;
 /// The bytes written between two checks of the free space.
 const LOOK_AT_ROOM_BYTES: u64 = 4 << 20;
 
-pub(super) fn start(queue: Arc<Queue>, mut changes: watch::Receiver<AuditSettings>) -> io::Result<()> {
+pub(super) fn start(
+    queue: Arc<Queue>,
+    names: NameIndex,
+    mut changes: watch::Receiver<AuditSettings>,
+) -> io::Result<()> {
     let run = move || {
         let settings = changes.borrow_and_update().clone();
         let projector = Projector::new(settings.renewals);
@@ -48,6 +53,7 @@ pub(super) fn start(queue: Arc<Queue>, mut changes: watch::Receiver<AuditSetting
             count: 0,
             current: None,
             runs: RunsByFile::new(),
+            names,
             began_ms: 0,
             node_id: NodeId::default(),
             cluster_id: String::new(),
@@ -72,6 +78,7 @@ struct AuditWriter {
     count: u64,
     current: Option<Current>,
     runs: RunsByFile,
+    names: NameIndex,
     /// When the current file began.
     began_ms: u64,
     node_id: NodeId,
@@ -304,7 +311,8 @@ impl AuditWriter {
         }
         while let (Some(current), false) = (&mut self.current, self.lines.is_empty()) {
             current.sync_in_time()?;
-            let written = current.write_some(&self.lines)?;
+            let (offset, written) = (current.bytes(), current.write_some(&self.lines)?);
+            self.names.note(current.id(), offset, self.lines.split_at(written).0);
             self.lines.drain(..written);
         }
         Ok(())

@@ -4,7 +4,7 @@
 
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;
-use crate::audit::{AuditCursor, AuditScan, ScanStart, Search, SearchFilter, time_ms};
+use crate::audit::{AuditCursor, AuditScan, NameIndex, ScanStart, Search, SearchFilter, time_ms};
 use crate::http_format::query::{number, parameters};
 use crate::service::{CallKind, CallSource, Refused, Stamped};
 use axum::extract::RawQuery;
@@ -27,7 +27,7 @@ const NUMBER_MAX: u64 = (1 << 53) - 1;
 
 /// Search this node's audit log, newest records first.
 ///
-/// One call scans at most 16 MiB, so it may return fewer records than requested, or none. `next` says where to continue.
+/// One call reads at most 16 MiB, so it may return fewer records than requested, or none. `next` says where to continue.
 #[cfg_attr(test, utoipa::path(
     get, path = "/audit", tag = "node",
     params(
@@ -51,8 +51,10 @@ const NUMBER_MAX: u64 = (1 << 53) - 1;
 ))]
 pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let search = search(query.as_deref()).map_err(|invalid| context.service.refuse(invalid))?;
-    let found =
-        read_files(&context, &from, scope_of(&search.sought), move |directory| search.run(directory)).await?;
+    let found = read_files(&context, &from, scope_of(&search.sought), move |directory, names| {
+        search.run(directory, names)
+    })
+    .await?;
     let body = AuditBody {
         records: found.records,
         next: found.next.map(|next| next.to_string()),
@@ -64,7 +66,7 @@ pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(qu
 
 /// Read this node's audit log from a cursor on, in either direction.
 ///
-/// One call scans at most 4 MiB of one file, so it may return no record. Without a cursor, `next` is the end of the log.
+/// One call reads at most 4 MiB of one file, so it may return no record. Without a cursor, `next` is the end of the log.
 #[cfg_attr(test, utoipa::path(
     get, path = "/audit/scan", tag = "node",
     params(
@@ -93,18 +95,20 @@ pub(super) async fn scan_audit(
     RawQuery(query): RawQuery,
 ) -> Answer {
     let scan = scan(query.as_deref()).map_err(|invalid| context.service.refuse(invalid))?;
-    let (mut body, _) =
-        read_files(&context, &from, scope_of(&scan.sought), move |directory| scan.run(directory)).await?;
+    let (mut body, _) = read_files(&context, &from, scope_of(&scan.sought), move |directory, names| {
+        scan.run(directory, names)
+    })
+    .await?;
     (body.node_id, body.revision) = (context.service.cluster_ids().node_id.get(), context.service.revision());
     ok(Ok(Stamped { body, position: context.service.position() }))
 }
 
-/// Checks the client's right, and calls `read` with the audit log's directory on a thread that may block.
+/// Checks the client's right, and calls `read` with the audit log's directory and index on a thread that may block.
 async fn read_files<T: Send + 'static>(
     context: &HandlerContext,
     from: &CallSource,
     scope: ResourceScope,
-    read: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+    read: impl FnOnce(&Path, &NameIndex) -> io::Result<T> + Send + 'static,
 ) -> Result<T, Box<Refused>> {
     context.service.admit_here(from, CallKind::SearchAudit, scope)?;
     let Some(audit) = context.service.audit() else {
@@ -116,10 +120,10 @@ async fn read_files<T: Send + 'static>(
     let place = place.map_err(|no_place| {
         overloaded(no_place.detail("searches in the audit log that this node does at a time"))
     })?;
-    let directory = audit.directory();
+    let (directory, names) = (audit.directory(), audit.names());
     let found = kunci_process::blocking(move || {
         let _place = place;
-        read(&directory)
+        read(&directory, &names)
     });
     found.await.map_err(|_| overloaded("this node is stopping".to_owned()))?.map_err(|error| {
         tracing::warn!(%error, "can't read the audit log");

@@ -53,7 +53,8 @@ async fn modes_transfers_and_closures_are_recorded_and_found() {
     let search = |resource: Option<&str>, prefix: Option<&str>| {
         let (resource, prefix) = (resource.map(str::to_owned), prefix.map(str::to_owned));
         let sought = SearchFilter { resource, prefix, ..SearchFilter::default() };
-        let found = Search { sought, before: None, limit: 100, bytes_max: u64::MAX }.run(directory.path());
+        let found = Search { sought, before: None, limit: 100, bytes_max: u64::MAX }
+            .run(directory.path(), &NameIndex::default());
         found.unwrap().records.iter().rev().map(|record| json!(record)).collect::<Vec<Value>>()
     };
     let wanted = [

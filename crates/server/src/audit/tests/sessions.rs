@@ -46,7 +46,8 @@ async fn recorded(renewals: Renewals, feed: impl FnOnce(&Audit, &mut Fixture)) -
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     feed(&audit, &mut Fixture::new());
     stop(audit).await;
-    let found = Search { limit: 100, bytes_max: u64::MAX, ..Search::default() }.run(directory.path());
+    let found = Search { limit: 100, bytes_max: u64::MAX, ..Search::default() }
+        .run(directory.path(), &NameIndex::default());
     found.unwrap().records.iter().rev().map(|record| json!(record)).collect()
 }
 
