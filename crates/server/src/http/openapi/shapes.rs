@@ -172,8 +172,12 @@ fn complete_kinds(document: &mut Value) {
     let several = &mut schemas["AcquireSeveralRequest"];
     extend(
         &mut several["properties"]["resources"],
-        json!({ "items": name(256), "minItems": 1, "maxItems": LockSet::RESOURCES_MAX, "uniqueItems": true }),
+        json!({ "items": name(256), "minItems": 1, "maxItems": LockSet::POOL_MAX, "uniqueItems": true }),
     );
+    several["anyOf"] = json!([
+        { "required": ["any"] },
+        { "properties": { "resources": { "maxItems": LockSet::RESOURCES_MAX } } },
+    ]);
     for not_exclusive in items(several.get_mut("oneOf")).skip(1) {
         not_exclusive["properties"]["resources"] = json!({ "maxItems": 1 });
     }
