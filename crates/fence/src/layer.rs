@@ -15,6 +15,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 use tower_layer::Layer;
@@ -29,8 +30,8 @@ const SENT_WITHIN: Duration = Duration::from_secs(10);
 /// TRACE. It refuses stale tokens, and makes a newer request wait until every older one for the same resource has
 /// ended. The handler finds the [`Claim`] in the request's extensions.
 ///
-/// A request has ended once its response's body is sent or dropped, or its handler was dropped: when the client goes
-/// away, axum drops the handler at its next `await`. Once a newer request waits, what is left of the body has 10 s,
+/// A request has ended once its response's body is sent or dropped. A handler runs to its end even if its client goes
+/// away, since a write that it has begun could otherwise land late. Once a newer request waits, what is left of the body has 10 s,
 /// and is cut off then. A handler has no limit here: one that waits for a slow client's body needs a timeout layer
 /// inside of this one. Work that a handler passes to another task or thread isn't observed: let the handler await it.
 ///
@@ -75,7 +76,7 @@ impl FenceLayer {
     /// assert_eq!(fence.passages().waiting(), 0);
     /// ```
     pub fn draining_within(gate: impl Into<AnyGate>, drain: Duration) -> Self {
-        // A dropped handler has no further effect, so newer requests needn't wait any longer after the drop.
+        // The end of each handler is observed, so newer requests needn't wait any longer than that.
         let times = PassageTimes { drain, settle: Duration::ZERO };
         Self { passages: Passages::new(gate, times), on_rejected: None }
     }
@@ -142,8 +143,9 @@ where
             match fence.admitted(request.headers()).await {
                 Ok((claim, pass)) => {
                     request.extensions_mut().insert(claim);
-                    let response = inner.call(request).await?;
-                    Ok(response.map(|inner| FencedBody::of_service(inner, Some(Sending::new(pass)))))
+                    let handler = inner.call(request);
+                    let (response, pass) = Uncancelled(Some(Box::pin(async { (handler.await, pass) }))).await;
+                    Ok(response?.map(|inner| FencedBody::of_service(inner, Some(Sending::new(pass)))))
                 }
                 Err(problem) => Ok(problem.response().map(FencedBody::of_fence)),
             }
@@ -166,6 +168,29 @@ impl FenceLayer {
                 }
                 Err(Problem::from(&error))
             }
+        }
+    }
+}
+
+/// A future that goes on as a task of its own if it is dropped before its end.
+struct Uncancelled<F: Future + Send + 'static>(Option<Pin<Box<F>>>);
+
+impl<F: Future + Send> Future for Uncancelled<F> {
+    type Output = F::Output;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+        // It is taken out meanwhile, so that it doesn't go on after a panic.
+        let Some(mut future) = self.0.take() else { return Poll::Pending };
+        let polled = future.as_mut().poll(context);
+        self.0 = polled.is_pending().then_some(future);
+        polled
+    }
+}
+
+impl<F: Future + Send> Drop for Uncancelled<F> {
+    fn drop(&mut self) {
+        if let (Some(future), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
+            runtime.spawn(async { drop(future.await) });
         }
     }
 }

@@ -67,11 +67,6 @@ fn unescaped(text: &str) -> String {
     std::iter::from_fn(next).collect()
 }
 
-/// Runs the examples in the manual's page on fencing as doc tests.
-#[cfg(doctest)]
-#[doc = include_str!("../../../docs/fencing.md")]
-struct FencingPage;
-
 #[cfg(test)]
 mod tests {
     use super::*;

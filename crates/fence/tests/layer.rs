@@ -38,9 +38,13 @@ impl Store {
             .route(
                 "/slow",
                 put(async move |Extension(claim): Extension<Claim>| {
-                    slow.began.notify_one();
-                    slow.go_on.notified().await;
-                    slow.written.lock().unwrap().push(claim.token.get());
+                    // Like `tokio::fs::write`, it waits for work that goes on without it.
+                    let write = tokio::spawn(async move {
+                        slow.began.notify_one();
+                        slow.go_on.notified().await;
+                        slow.written.lock().unwrap().push(claim.token.get());
+                    });
+                    write.await.unwrap();
                     "written"
                 }),
             )
@@ -130,20 +134,23 @@ async fn a_response_that_nobody_reads_keeps_no_newer_request_out() {
     assert!(older.into_body().collect().await.is_err());
 }
 
+/// When a client goes away, the server drops its request. That doesn't stop a write on another thread or in a database.
 #[tokio::test(start_paused = true)]
-async fn a_handler_that_was_dropped_has_ended() {
+async fn the_write_of_a_client_that_has_gone_lands_before_a_newer_one() {
     let store = Store::default();
     let service = store.service(FenceLayer::new(Gate::default()));
     let older = tokio::spawn(service.clone().oneshot(ask("PUT", "/slow", 1)));
     store.began.notified().await;
     older.abort();
     assert!(older.await.is_err());
-    let newer = service.clone().oneshot(ask("PUT", "/quick", 2));
-    let newer = tokio::time::timeout(Duration::from_secs(10), newer).await.unwrap().unwrap();
-    assert_eq!(newer.status(), StatusCode::OK);
+
+    let newer = tokio::spawn(service.clone().oneshot(ask("PUT", "/quick", 2)));
+    tokio::time::sleep(Duration::from_secs(20)).await;
     store.go_on.notify_one();
-    tokio::time::sleep(Duration::from_millis(20)).await;
-    assert_eq!(store.written(), [2]);
+
+    assert_eq!(newer.await.unwrap().unwrap().status(), StatusCode::OK);
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert_eq!(store.written(), [1, 2]);
 }
 
 #[tokio::test(start_paused = true)]
