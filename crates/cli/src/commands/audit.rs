@@ -35,7 +35,7 @@ ago, such as 10m.
 It asks every node of every cell, and needs the rights `audit` and `monitor`. If one can't be read, it prints what the others \
 have, and exits with 69. With --data or --dir it reads one node's \
 files instead. Without the flag --endpoints, it also does that if KUNCI_DATA or KUNCI_AUDIT_DIR is set, or if ./kunci-data has an \
-audit log.")]
+audit log and KUNCI_ENDPOINTS isn't set.")]
 pub(crate) struct AuditArgs {
     /// Only records of this resource.
     resource: Option<String>,
@@ -111,7 +111,10 @@ impl AuditArgs {
                 .map(|given| PathBuf::from(given.text))
         };
         let named = variable(Setting::AuditDirectory).or(self.data.clone()).or(variable(Setting::Data));
-        let has_default = || files_of(DATA_DEFAULT.as_ref()).is_ok_and(|files| !files.is_empty());
+        let has_default = || {
+            !EndpointsArgs::has_variable()
+                && files_of(DATA_DEFAULT.as_ref()).is_ok_and(|files| !files.is_empty())
+        };
         let directory = named.or_else(|| has_default().then(|| DATA_DEFAULT.into()));
         // One node's files may lack records, so a user who gave no flag has to learn that the cluster isn't asked.
         if let (Some(directory), None) = (&directory, &self.data) {

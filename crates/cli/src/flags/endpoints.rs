@@ -26,6 +26,11 @@ impl EndpointsArgs {
         self.endpoints.is_some()
     }
 
+    /// Whether the environment names a cluster.
+    pub(crate) fn has_variable() -> bool {
+        std::env::var(ENDPOINTS).is_ok_and(|text| !text.trim().is_empty())
+    }
+
     /// The cluster that the option or the environment names, or else the default.
     pub(crate) fn target(&self) -> Result<Target, Failure> {
         let found = Target::find(self.endpoints.as_deref(), std::env::var(ENDPOINTS).ok().as_deref())?;

@@ -83,3 +83,13 @@ fn audit_says_so_when_a_variable_makes_it_read_files_instead_of_the_cluster() {
     let ran = run(kunci(None, "audit --data").arg(directory.path()));
     assert!(!ran.stderr.contains(&notice), "{ran:?}");
 }
+
+#[test]
+fn audit_prefers_the_cluster_of_the_environment_to_files_in_the_working_directory() {
+    let directory = kunci_harness::tempdir();
+    fs::create_dir(directory.path().join("kunci-data")).unwrap();
+    fs::write(directory.path().join("kunci-data/audit.jsonl"), "").unwrap();
+    let code = |endpoints| run(kunci(endpoints, "audit").current_dir(directory.path())).code;
+
+    assert_eq!((code(None), code(Some("127.0.0.1:1"))), (Some(0), Some(69)));
+}
