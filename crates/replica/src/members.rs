@@ -128,7 +128,9 @@ pub enum ChangeRefused {
         voters: usize,
     },
     /// The last voter can't go.
-    #[error("node {node_id} is the only voter; a cluster without voters is no cluster")]
+    #[error(
+        "node {node_id} is the only voter, so no other can lead in its place: add the new node first, and then remove this one"
+    )]
     LastVoter {
         /// The member.
         node_id: NodeId,

@@ -15,6 +15,9 @@ fn a_cluster_is_formed_grown_moved_and_shrunk_by_its_verbs() {
 
     let formed: Value = serde_json::from_str(&nodes.done_at(0, "cluster init --open --json")).unwrap();
     assert_eq!(formed["clusterId"], nodes.status(0)["clusterId"]);
+    assert!(
+        nodes.refused_at(0, 1, &format!("cluster replace 1 {}", nodes.peer(1))).contains("the only voter")
+    );
     assert_eq!(nodes.done_at(0, &format!("cluster add {}", nodes.peer(1))), "node 2 is a voter\n");
     assert_eq!(nodes.done_at(2, &format!("cluster join {}", nodes.url(0))), "node 3 is a voter\n");
     // Each command succeeds when it is repeated.
