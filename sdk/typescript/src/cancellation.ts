@@ -24,17 +24,21 @@ export class Cancellation {
   /** Works like `new Promise`, but rejects at the cancellation, and doesn't call `start` after it. */
   wait<T>(start: (resolve: (value: T) => void, reject: (reason: unknown) => void) => void): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.throwIfCancelled();
-      this.#reject = reject;
+      this.listen(reject);
       start(resolve, reject);
     });
   }
 
+  /** Calls `listener` at the cancellation, unless the call has begun another wait by then. */
+  listen(listener: (reason: unknown) => void): void {
+    this.throwIfCancelled();
+    this.#reject = listener;
+  }
+
   /** Returns a cancellation for the next step of the call. This one cancels it, but not the other way round. */
   child(): Cancellation {
-    this.throwIfCancelled();
     const child = new Cancellation();
-    this.#reject = (reason) => child.cancel(reason);
+    this.listen((reason) => child.cancel(reason));
     return child;
   }
 

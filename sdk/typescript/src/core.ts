@@ -6,6 +6,7 @@ import type { Engine, KeptLease, LockSpec } from "./engine/engine.js";
 import { closed, isNotFree } from "./errors.js";
 import { Holding, type HoldingContext } from "./holding.js";
 import type { Hooks } from "./hooks.js";
+import { IdMap } from "./id-map.js";
 import type { Status } from "./status.js";
 import { keepAlive } from "./timers.js";
 import type { GrantNames } from "./wire/answer.js";
@@ -19,7 +20,8 @@ export class Core implements HoldingContext {
   readonly owner: string;
   readonly hooks: Required<Hooks>;
   readonly #closed = new AbortController();
-  readonly #calls = new Map<Cancellation, Promise<unknown>>();
+  readonly #calls = new IdMap<{ readonly cancellation: Cancellation; readonly result: Promise<unknown> }>();
+  #lastCall = 0;
   #heldCount = 0;
   #closing: Promise<void> | undefined;
 
@@ -36,12 +38,13 @@ export class Core implements HoldingContext {
     if (this.#closing) throw closed("not_applied");
     const cancellation = new Cancellation();
     const stopListening = onAbort(signal, (reason) => cancellation.cancel(reason));
+    const id = ++this.#lastCall;
     try {
-      const call = keepAlive(work(cancellation));
-      this.#calls.set(cancellation, call);
-      return await call;
+      const result = keepAlive(work(cancellation));
+      this.#calls.set(id, { cancellation, result });
+      return await result;
     } finally {
-      this.#calls.delete(cancellation);
+      this.#calls.delete(id);
       stopListening();
     }
   }
@@ -129,8 +132,9 @@ export class Core implements HoldingContext {
 
   async #endCalls(): Promise<void> {
     this.#closed.abort(closed("not_applied"));
-    for (const cancellation of this.#calls.keys()) cancellation.cancel(closed("unknown"));
-    await Promise.allSettled(this.#calls.values());
+    const calls = this.#calls.values();
+    for (const { cancellation } of calls) cancellation.cancel(closed("unknown"));
+    await Promise.allSettled(calls.map(({ result }) => result));
   }
 
   async #finish(): Promise<void> {

@@ -5,8 +5,10 @@ import { failedChecks } from "./checks.js";
 import { resourcesOf } from "./engine/engine.js";
 import { uncertain, warn } from "./errors.js";
 import type { Holding } from "./holding.js";
+import { IdMap } from "./id-map.js";
 import type { LockState, Loss } from "./lease/state.js";
 import { closeMsOf, type ReleaseOptions, recipientOf, type TransferOptions } from "./options.js";
+import { Timer } from "./timers.js";
 import { hideLeaseId, type Transferred } from "./transferred.js";
 
 /** This is `inspect.custom`, whose name would make the declarations import Node's types. */
@@ -18,6 +20,22 @@ const forgotten = new FinalizationRegistry<Holding>((holding) => {
   const advice = "use `await using`, client.with() or release()";
   warn(`the lock on ${holding.names.resource} was dropped without a release, and stays held: ${advice}`);
 });
+/** The registry is a burden for the garbage collector, so it gets only the locks that aren't released at once. */
+const unregistered = new IdMap<readonly [HeldLock, Holding]>();
+const REGISTER_AFTER_MS = 100;
+let isRegistrationPlanned = false;
+let lastId = 0;
+
+function warnIfForgotten(id: number, lock: HeldLock, holding: Holding): void {
+  unregistered.set(id, [lock, holding]);
+  if (isRegistrationPlanned) return;
+  isRegistrationPlanned = true;
+  new Timer(REGISTER_AFTER_MS, () => {
+    isRegistrationPlanned = false;
+    for (const pair of unregistered.values()) forgotten.register(...pair);
+    unregistered.clear();
+  });
+}
 
 /**
  * A lock that is renewed in the background until it is released or lost.
@@ -40,6 +58,7 @@ export class HeldLock implements AsyncDisposable {
    */
   readonly token: number;
   readonly #holding: Holding;
+  readonly #id = ++lastId;
   #lost: Promise<Loss> | undefined;
   #final: Promise<boolean> | undefined;
 
@@ -49,7 +68,7 @@ export class HeldLock implements AsyncDisposable {
     this.owner = holding.names.owner;
     this.token = holding.names.epoch;
     this.#holding = holding;
-    if (releasedBy === "program") forgotten.register(this, holding, this);
+    if (releasedBy === "program") warnIfForgotten(this.#id, this, holding);
   }
 
   /** All locked resources, in the order of their names. */
@@ -161,7 +180,7 @@ export class HeldLock implements AsyncDisposable {
    */
   async release(options?: ReleaseOptions): Promise<void> {
     const closeMs = options === undefined ? 0 : closeMsOf(options);
-    forgotten.unregister(this);
+    unregistered.delete(this.#id);
     await this.#holding.release(closeMs);
   }
 
@@ -179,7 +198,7 @@ export class HeldLock implements AsyncDisposable {
    */
   async transfer(toOwner: string, options: TransferOptions = {}): Promise<Transferred> {
     const to = recipientOf(toOwner, options);
-    forgotten.unregister(this);
+    unregistered.delete(this.#id);
     return hideLeaseId(await this.#holding.transfer(to));
   }
 
@@ -190,7 +209,7 @@ export class HeldLock implements AsyncDisposable {
    * block, because `return work()` releases the lock before the work has ended.
    */
   async [Symbol.asyncDispose](): Promise<void> {
-    forgotten.unregister(this);
+    unregistered.delete(this.#id);
     const lost = await this.#holding.leave();
     if (lost) warn(lost.message);
   }

@@ -40,6 +40,21 @@ test("a blocked loop sees the loss that the worker hears of", async (t) => {
   assert.equal(lock.signal.reason.reason, "released");
 });
 
+test("each of many locks shows its own state, while two clients share the worker's memory", async (t) => {
+  const server = await TestServer.forTest(t);
+  const [one, other] = [await server.client(), await server.client()];
+  const acquire = (index: number) => (index % 3 === 0 ? one : other).acquire(`r/${index}`, { ttlMs: 600_000 });
+  const locks = await Promise.all(Array.from({ length: 200 }, (_, index) => acquire(index)));
+  const lost = locks.filter((_, index) => index % 50 === 49);
+
+  for (const lock of lost) await server.lose(lock);
+
+  assert.deepEqual(
+    locks.filter((lock) => lock.state === "lost").map((lock) => lock.resource),
+    lost.map((lock) => lock.resource),
+  );
+});
+
 test("when the worker dies, its locks are lost and its calls end", async (t) => {
   const node = await fakeNode(t, { Q: () => {} });
   const client = await node.client();

@@ -35,9 +35,9 @@ export interface LockSpec {
   /** The other resources of a lock on several. Their names come after that of `resource`. */
   readonly also: readonly string[] | undefined;
   /** How many of the resources it needs, if they are a pool. */
-  readonly any?: number;
+  readonly any?: number | undefined;
   /** It makes the acquire the start of a job. */
-  readonly job?: JobSchedule;
+  readonly job?: JobSchedule | undefined;
 }
 
 export interface LeaseNames extends GrantNames {

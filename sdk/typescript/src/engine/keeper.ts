@@ -1,5 +1,6 @@
 // Gives the renewer a clock and a network: one timer and the renewals for all leases and sessions in one cell.
 
+import { IdMap } from "../id-map.js";
 import type { Granted, Renewal } from "../lease/lease.js";
 import { Renewer } from "../lease/renewer.js";
 import type { LeaseFacts, Loss } from "../lease/state.js";
@@ -7,7 +8,7 @@ import type { Timing } from "../lease/timing.js";
 import type { Links } from "../links/links.js";
 import { type Attempt, type Decided, Round } from "../links/round.js";
 import { Tasks } from "../tasks.js";
-import { Timer } from "../timers.js";
+import { soon, Timer } from "../timers.js";
 import { endingOf } from "../wire/refusal.js";
 import type { LeaderRequest } from "../wire/request.js";
 
@@ -36,9 +37,9 @@ export class Keeper {
   readonly renewals: Tasks = new Tasks();
   readonly links: Links;
   readonly #renewer = new Renewer();
-  readonly #kept = new Map<number, Renewable>();
+  readonly #kept = new IdMap<Renewable>();
   /** A round lasts while an answer may come. One that stayed for the next renewal would burden the garbage collector. */
-  readonly #rounds = new Map<number, Round>();
+  readonly #rounds = new IdMap<Round>();
   #timer: Timer | undefined;
   #ringsAt = Infinity;
 
@@ -92,7 +93,7 @@ export class Keeper {
     this.#timer?.clear();
     this.#ringsAt = Infinity;
     const { renew, changed } = this.#renewer.due(this.links.clock.now());
-    if (renew.length > 0) void this.renewals.add(Promise.all(renew.map((key) => this.#renew(key))));
+    if (renew.length > 0) void this.renewals.add(this.#renewAll(renew));
     for (const [key, facts] of changed) this.#publish(key, facts);
     this.#setTimer();
   }
@@ -102,15 +103,44 @@ export class Keeper {
     this.#timer?.clear();
   }
 
-  async #renew(key: number): Promise<void> {
-    const kept = this.#kept.get(key);
-    if (!kept || kept.endIfIdle?.()) return;
-    const round = this.#rounds.get(key) ?? this.#newRound(kept);
+  /** The renewals share one promise, because one for each would be a large part of their cost. */
+  #renewAll(keys: number[]): Promise<void> {
+    return new Promise((resolve) => {
+      let leftCount = keys.length;
+      const done = () => {
+        if (--leftCount === 0) resolve();
+      };
+      for (const key of keys) {
+        const kept = this.#kept.get(key);
+        if (!kept || kept.endIfIdle?.()) done();
+        else this.#renew(kept, done);
+      }
+    });
+  }
+
+  #renew(kept: Renewable, done: () => void): void {
+    const round = this.#rounds.get(kept.key) ?? this.#newRound(kept);
     round.beginAnew();
-    const attempt = await round.attempt();
+    round.start((attempt) => {
+      // A failure may come in the middle of another step, such as `look` or `forget`.
+      if (attempt.type === "decided") this.#tried(kept, round, attempt, done);
+      else soon(() => this.#tried(kept, round, attempt, done));
+    });
+  }
+
+  #tried(kept: Renewable, round: Round, attempt: Attempt, done: () => void): void {
+    const { key } = kept;
     if (!round.hasLateCalls && this.#rounds.get(key) === round) this.#rounds.delete(key);
     const reading = kept.read(attempt);
-    const renewal = "type" in reading ? reading : await reading;
+    if ("type" in reading) {
+      this.#told(key, reading);
+      done();
+    } else {
+      reading.then((renewal) => this.#told(key, renewal)).then(done, done);
+    }
+  }
+
+  #told(key: number, renewal: Renewal): void {
     this.#publish(key, this.#renewer.told(key, renewal, this.links.clock.now()));
   }
 

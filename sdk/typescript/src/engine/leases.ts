@@ -1,5 +1,6 @@
 // The leases that a client holds in one cell, by their keys and by their tokens.
 
+import { IdMap } from "../id-map.js";
 import type { Term } from "../lease/lease.js";
 import type { GrantNames, LeaseEnded, SessionGrant } from "../wire/answer.js";
 import { type KeptLease, type LockSpec, resourcesOf } from "./engine.js";
@@ -10,9 +11,9 @@ import type { Session } from "./session.js";
 export class Leases implements LeaseContext {
   readonly keeper: Keeper;
   readonly #cell: number;
-  readonly #byKey = new Map<number, HeldLease>();
+  readonly #byKey = new IdMap<HeldLease>();
   /** A program that repeats a request id has the same lease twice. */
-  readonly #byToken = new Map<number, readonly HeldLease[]>();
+  readonly #byToken = new IdMap<readonly HeldLease[]>();
 
   constructor(keeper: Keeper, cell: number) {
     this.#cell = cell;

@@ -1,7 +1,10 @@
-// The messages between the clients and their worker thread.
+// The messages between the clients and their worker thread. They are tuples, because Node copies an object's field
+// names along with its values, at several times the cost.
 
+import { CLOCK_STEP_MS } from "../clock.js";
 import { type ErrorFields, KunciError, LockLostError } from "../errors.js";
 import type { Loss } from "../lease/state.js";
+import { timingOf } from "../lease/timing.js";
 import type { GrantNames } from "../wire/answer.js";
 import type { Recipient } from "../wire/request.js";
 import type { LeaseNames, LockSpec, Settings } from "./engine.js";
@@ -18,49 +21,79 @@ export interface Opening {
 }
 
 /** The messages of one turn, each with the number of its client. */
-export interface Batch<Message> {
-  readonly sentAt: number;
-  readonly messages: readonly (readonly [client: number, message: Message])[];
-}
+export type Batch<Message> = readonly [sentAt: number, messages: readonly (readonly [client: number, Message])[]];
 
 /** A call of the engine's method of that name, which gets one reply. */
 export type Order =
-  | { readonly type: "connected" | "nodes" | "settled" | "finish" | "wake" | "renewed" }
-  | { readonly type: "acquire"; readonly spec: LockSpec }
-  | { readonly type: "adopt"; readonly spec: LockSpec; readonly grant: GrantNames }
-  | { readonly type: "status"; readonly resource: string }
-  | { readonly type: "release"; readonly names: LeaseNames; readonly closeMs: number }
-  | {
-      readonly type: "releaseAsDone";
-      readonly names: LeaseNames;
-      readonly deadline: number;
-      readonly result: Int32Array;
-    }
-  | { readonly type: "transfer"; readonly names: LeaseNames; readonly to: Recipient };
+  | readonly ["connected" | "nodes" | "settled" | "finish" | "wake" | "renewed"]
+  | readonly ["acquire", PackedSpec]
+  | readonly ["adopt", PackedSpec, GrantNames]
+  | readonly ["status", resource: string]
+  | readonly ["release", PackedNames, closeMs: number]
+  | readonly ["releaseAsDone", PackedNames, deadline: number, result: Int32Array]
+  | readonly ["transfer", PackedNames, Recipient];
 
 /** The values in the shared `result` of an order. A thread whose process is exiting gets no reply, but can read them. */
 export const RESULT = { pending: 0, confirmed: 1, failed: 2 } as const;
 
 export type ToWorker =
-  | ({ readonly type: "open" } & Opening)
-  | { readonly type: "order"; readonly id: number; readonly order: Order }
-  | { readonly type: "cancel"; readonly id: number }
-  | { readonly type: "forget"; readonly key: number }
-  | { readonly type: "seen" | "stop" };
+  | readonly ["open", Opening]
+  | readonly ["order", id: number, Order]
+  | readonly ["cancel", id: number]
+  | readonly ["forget", key: number]
+  | readonly ["seen" | "stop"];
 
-export type FromWorker = ToClient | { readonly type: "warning"; readonly text: string };
+export type FromWorker = ToClient | readonly ["warning", text: string];
 
 export type ToClient =
-  | { readonly type: "resolved"; readonly id: number; readonly value: unknown }
-  | { readonly type: "rejected"; readonly id: number; readonly error: PackedError }
+  | Reply
+  /** The memory that has the facts of the next leases. It is sent once, because that is slow. */
+  | readonly ["block", BigInt64Array]
+  /** The reply to an acquire or an adoption. */
+  | readonly ["kept", id: number, PackedNames, firstCell: number, sessionPlace: Place | undefined]
   /** The leases with new facts. The worker sends the next such message only after this one was `seen`. */
-  | { readonly type: "changed"; readonly keys: number[] };
+  | readonly ["changed", keys: number[]];
 
-/** The value of the reply to an acquire or an adoption. */
-export interface SharedLease {
-  readonly names: LeaseNames;
-  readonly place: Place;
-  readonly sessionPlace: Place | undefined;
+export type Reply = readonly ["resolved", id: number, value: unknown] | readonly ["rejected", id: number, PackedError];
+
+/** The values of some fields, in the order of their names. */
+type Packed<T, Names extends (keyof T)[]> = { readonly [Index in keyof Names]: T[Names[Index]] };
+
+type PackedSpec = readonly [
+  ttlMs: number,
+  renewEveryMs: number,
+  ...Packed<
+    LockSpec,
+    ["resource", "owner", "requestId", "wait", "lockDelayMs", "metadata", "mode", "also", "any", "job"]
+  >,
+];
+
+export function packSpec(spec: LockSpec): PackedSpec {
+  const { resource, owner, requestId, timing, wait, lockDelayMs, metadata, mode, also, any, job } = spec;
+  const { ttlMs, renewEveryMs } = timing;
+  return [ttlMs, renewEveryMs, resource, owner, requestId, wait, lockDelayMs, metadata, mode, also, any, job];
+}
+
+/** The type of the result makes the compiler ask for each field. */
+export function unpackSpec(packed: PackedSpec): Required<LockSpec> {
+  const [ttlMs, renewEveryMs, resource, owner, requestId, wait, lockDelayMs, metadata, mode, also, any, job] = packed;
+  const timing = timingOf({ ttlMs, renewEveryMs, clockStepMs: CLOCK_STEP_MS });
+  return { resource, owner, requestId, timing, wait, lockDelayMs, metadata, mode, also, any, job };
+}
+
+type PackedNames = Packed<
+  LeaseNames,
+  ["key", "cell", "resource", "also", "owner", "leaseId", "token", "epoch", "ttlMs", "session"]
+>;
+
+export function packNames(names: LeaseNames): PackedNames {
+  const { key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session } = names;
+  return [key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session];
+}
+
+export function unpackNames(packed: PackedNames): LeaseNames {
+  const [key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session] = packed;
+  return { key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session };
 }
 
 /** A message keeps neither the class of an error nor its own fields. */

@@ -20,7 +20,7 @@ export class Outbox<Message> {
   }
 
   flush(): void {
-    const batch: Batch<Message> = { sentAt: steadyNow(), messages: this.#messages.splice(0) };
-    if (batch.messages.length > 0) this.#port.postMessage(batch);
+    if (this.#messages.length === 0) return;
+    this.#port.postMessage([steadyNow(), this.#messages.splice(0)] satisfies Batch<Message>);
   }
 }

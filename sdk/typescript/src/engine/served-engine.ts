@@ -3,6 +3,7 @@
 import { Cancellation } from "../cancellation.js";
 import { type Clock, systemClock } from "../clock.js";
 import { closed, KunciError } from "../errors.js";
+import { IdMap } from "../id-map.js";
 import { type LeaseFacts, stateAt } from "../lease/state.js";
 import { TestClock } from "../testing/test-clock.js";
 import type { KeptLease, SessionFacts, Settings } from "./engine.js";
@@ -11,10 +12,12 @@ import {
   type Opening,
   type Order,
   packError,
+  packNames,
   RESULT,
-  type SharedLease,
   type ToClient,
   type ToWorker,
+  unpackNames,
+  unpackSpec,
 } from "./messages.js";
 import { type Place, SharedFacts } from "./shared-facts.js";
 
@@ -24,10 +27,11 @@ export class ServedEngine {
   readonly #settings: Settings;
   readonly #clock: Clock;
   readonly #post: (message: ToClient) => void;
-  readonly #running = new Map<number, Cancellation>();
+  readonly #running = new IdMap<Cancellation>();
   /** Changes gather here while the main thread hasn't seen the last ones, so a blocked one gets one message. */
   readonly #changedKeys = new Set<number>();
   #areChangesSeen = true;
+  #sentBlock: BigInt64Array | undefined;
   #engine: LoopEngine | undefined;
 
   constructor({ settings, testClock }: Opening, post: (message: ToClient) => void) {
@@ -37,16 +41,16 @@ export class ServedEngine {
   }
 
   heard(message: ToWorker): void {
-    switch (message.type) {
+    switch (message[0]) {
       case "order":
-        void this.#reply(message.id, message.order);
+        void this.#reply(message[1], message[2]);
         break;
       case "cancel":
         // The main thread has the real reason, and throws that.
-        this.#running.get(message.id)?.cancel(closed("unknown"));
+        this.#running.get(message[1])?.cancel(closed("unknown"));
         break;
       case "forget":
-        this.#engine?.forget(message.key);
+        this.#engine?.forget(message[1]);
         break;
       case "seen":
         this.#areChangesSeen = true;
@@ -61,11 +65,13 @@ export class ServedEngine {
     const cancellation = new Cancellation();
     this.#running.set(id, cancellation);
     try {
-      this.#post({ type: "resolved", id, value: await this.#carryOut(order, cancellation) });
+      const value = await this.#carryOut(order, cancellation);
+      if (order[0] === "acquire" || order[0] === "adopt") this.#share(id, value as KeptLease);
+      else this.#post(["resolved", id, value]);
     } catch (error) {
       // Any other error is a defect. It ends the thread, and the clients report their locks as lost.
       if (!(error instanceof KunciError)) throw error;
-      this.#post({ type: "rejected", id, error: packError(error) });
+      this.#post(["rejected", id, packError(error)]);
     } finally {
       this.#running.delete(id);
     }
@@ -75,25 +81,25 @@ export class ServedEngine {
     // The first order makes the engine, so that a file which can't be read is the error of that order.
     this.#engine ??= new LoopEngine(this.#settings, this.#clock);
     const engine = this.#engine;
-    switch (order.type) {
+    switch (order[0]) {
       case "acquire":
-        return engine.acquire(order.spec, cancellation).then((lease) => this.#share(lease));
+        return engine.acquire(unpackSpec(order[1]), cancellation);
       case "adopt":
-        return engine.adopt(order.spec, order.grant, cancellation).then((lease) => this.#share(lease));
+        return engine.adopt(unpackSpec(order[1]), order[2], cancellation);
       case "status":
-        return engine.status(order.resource, cancellation);
+        return engine.status(order[1], cancellation);
       case "release":
-        return engine.release(order.names, order.closeMs);
+        return engine.release(unpackNames(order[1]), order[2]);
       case "releaseAsDone":
-        return shareResult(engine.releaseAsDone(order.names, order.deadline).confirmed, order.result);
+        return shareResult(engine.releaseAsDone(unpackNames(order[1]), order[2]).confirmed, order[3]);
       case "transfer":
-        return engine.transfer(order.names, order.to);
+        return engine.transfer(unpackNames(order[1]), order[2]);
       default:
-        return engine[order.type]();
+        return engine[order[0]]();
     }
   }
 
-  #share(lease: KeptLease): SharedLease {
+  #share(id: number, lease: KeptLease): void {
     const shared = new SharedFacts();
     shared.write(lease);
     let shown = lease.follows ? undefined : lease.facts;
@@ -106,12 +112,15 @@ export class ServedEngine {
       this.#changedKeys.add(lease.names.key);
       this.#postChanges();
     };
-    return { names: lease.names, place: shared.place, sessionPlace: lease.follows && shareSession(lease.follows) };
+    const [block, firstCell] = shared.place;
+    if (block !== this.#sentBlock) this.#post(["block", block]);
+    this.#sentBlock = block;
+    this.#post(["kept", id, packNames(lease.names), firstCell, lease.follows && shareSession(lease.follows)]);
   }
 
   #postChanges(): void {
     if (!this.#areChangesSeen || this.#changedKeys.size === 0) return;
-    this.#post({ type: "changed", keys: [...this.#changedKeys] });
+    this.#post(["changed", [...this.#changedKeys]]);
     this.#changedKeys.clear();
     this.#areChangesSeen = false;
   }

@@ -5,19 +5,12 @@ import { ENDINGS, type LeaseFacts, type Loss } from "../lease/state.js";
 import type { KeptLease } from "./engine.js";
 
 const LOSSES: readonly (Loss | undefined)[] = [undefined, "deadline", "hold_limit", "client_gone", ...ENDINGS];
-const CELL = {
-  deadline: 0,
-  doubtAt: 1,
-  isFailing: 2,
-  isFinal: 3,
-  lost: 4,
-  queueLength: 5,
-  isWritten: 6,
-  isAtLimit: 7,
-} as const;
+const CELL = { flags: 0, deadline: 1, doubtAt: 2, queueLength: 3 } as const;
+/** The bits of the flags. Those from `lost` on are an index of {@link LOSSES}. */
+const FLAG = { isWritten: 1, isFailing: 2, isFinal: 4, isAtLimit: 8, lost: 16 } as const;
 const CELL_COUNT = Object.keys(CELL).length;
 /** Shared memory is slow to allocate, so this many leases have one block. No place is used twice. */
-const PLACES_PER_BLOCK = 32;
+const PLACES_PER_BLOCK = 64;
 
 /** Where the facts are. A message can carry this. */
 export type Place = readonly [block: BigInt64Array, firstCell: number];
@@ -48,16 +41,14 @@ export class SharedFacts {
   /** Nothing is written for a lease while it has the facts of its session. */
   write({ facts, queueLength, follows }: Pick<KeptLease, "facts" | "queueLength" | "follows">): void {
     if (follows) return;
-    const [cells, first] = this.place;
-    const store = (cell: number, value: number | boolean) => Atomics.store(cells, first + cell, BigInt(value));
-    store(CELL.lost, LOSSES.indexOf(facts.lost));
-    store(CELL.deadline, Math.floor(facts.deadline));
-    store(CELL.doubtAt, Math.floor(facts.doubtAt));
-    store(CELL.isFailing, facts.isFailing);
-    store(CELL.isFinal, facts.isFinal);
-    store(CELL.isAtLimit, facts.isAtLimit ?? false);
-    store(CELL.queueLength, queueLength);
-    store(CELL.isWritten, true);
+    this.#store(CELL.deadline, Math.floor(facts.deadline));
+    this.#store(CELL.doubtAt, Math.floor(facts.doubtAt));
+    this.#store(CELL.queueLength, queueLength);
+    const flags =
+      (facts.isFailing ? FLAG.isFailing : 0) |
+      (facts.isFinal ? FLAG.isFinal : 0) |
+      (facts.isAtLimit ? FLAG.isAtLimit : 0);
+    this.#store(CELL.flags, FLAG.isWritten | flags | (LOSSES.indexOf(facts.lost) * FLAG.lost));
   }
 
   get queueLength(): number {
@@ -67,16 +58,21 @@ export class SharedFacts {
   read(session?: SharedFacts): LeaseFacts {
     // The session is read first, because the facts of a lease are written before a keep that doesn't extend it.
     const inherited = session?.read();
-    if (inherited && this.#load(CELL.isWritten) === 0) return inherited;
+    // These are read before the times and written after them, so a lease that is no longer final has its new times.
+    const flags = this.#load(CELL.flags);
+    if (inherited && (flags & FLAG.isWritten) === 0) return inherited;
     return {
-      // This is read before the times and written after them, so a lease that is no longer final has its new times.
-      isFinal: this.#load(CELL.isFinal) === 1,
       deadline: this.#load(CELL.deadline),
       doubtAt: this.#load(CELL.doubtAt),
-      isFailing: this.#load(CELL.isFailing) === 1,
-      isAtLimit: this.#load(CELL.isAtLimit) === 1,
-      lost: LOSSES[this.#load(CELL.lost)],
+      isFailing: (flags & FLAG.isFailing) !== 0,
+      isFinal: (flags & FLAG.isFinal) !== 0,
+      isAtLimit: (flags & FLAG.isAtLimit) !== 0,
+      lost: LOSSES[Math.floor(flags / FLAG.lost)],
     };
+  }
+
+  #store(cell: number, value: number): void {
+    Atomics.store(this.place[0], this.place[1] + cell, BigInt(value));
   }
 
   #load(cell: number): number {

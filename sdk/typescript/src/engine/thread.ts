@@ -55,7 +55,7 @@ export class Thread {
   /** Stops a client's engine. */
   leave(client: number): void {
     if (!this.#listeners.delete(client)) return;
-    this.outbox.post(client, { type: "stop" });
+    this.outbox.post(client, ["stop"]);
     if (this.#listeners.size > 0) return;
     this.#linger = new Timer(LINGER_MS, () => {
       this.#end("the client is closed");
@@ -63,10 +63,10 @@ export class Thread {
     });
   }
 
-  #heard({ messages }: Batch<FromWorker>): void {
+  #heard([, messages]: Batch<FromWorker>): void {
     this.#hasAnswered = true;
     for (const [client, message] of messages) {
-      if (message.type === "warning") warn(message.text);
+      if (message[0] === "warning") warn(message[1]);
       else this.#listeners.get(client)?.heard(message);
     }
   }

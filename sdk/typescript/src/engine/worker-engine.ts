@@ -6,6 +6,7 @@
 import type { Cancellation } from "../cancellation.js";
 import type { Clock } from "../clock.js";
 import { closed } from "../errors.js";
+import { IdMap } from "../id-map.js";
 import { Entry, Schedule } from "../lease/schedule.js";
 import { type LeaseFacts, remainingAt } from "../lease/state.js";
 import type { Nodes } from "../links/links.js";
@@ -19,24 +20,23 @@ import type { DoneRelease, Engine, KeptLease, LeaseNames, LockSpec } from "./eng
 import {
   type Opening,
   type Order,
-  type PackedError,
   packError,
+  packNames,
+  packSpec,
   RESULT,
-  type SharedLease,
+  type Reply,
   type ToClient,
   type ToWorker,
   unpackError,
+  unpackNames,
 } from "./messages.js";
-import { SharedFacts } from "./shared-facts.js";
+import { type Place, SharedFacts } from "./shared-facts.js";
 import { Thread } from "./thread.js";
 
 /** How long after its deadline a release is waited for at an exit. Only a thread that is stuck or dead takes so long. */
 const STUCK_AFTER_MS = 5_000;
 /** Distant deadlines are looked at early, at multiples of this time, so that many leases share a wake-up. */
 const LOOK_TOGETHER_MS = 500;
-
-/** The reply to an order, or why none will come. */
-type Reply = { readonly value: unknown } | { readonly error: PackedError };
 
 /** A lease that the worker thread keeps. */
 class RemoteLease implements KeptLease {
@@ -47,7 +47,7 @@ class RemoteLease implements KeptLease {
   readonly #session: SharedFacts | undefined;
   readonly #isGone: () => boolean;
 
-  constructor({ names, place, sessionPlace }: SharedLease, isGone: () => boolean) {
+  constructor(names: LeaseNames, place: Place, sessionPlace: Place | undefined, isGone: () => boolean) {
     this.names = names;
     this.#shared = new SharedFacts(place);
     this.#session = sessionPlace && new SharedFacts(sessionPlace);
@@ -67,8 +67,8 @@ class RemoteLease implements KeptLease {
 export class WorkerEngine implements Engine {
   readonly #thread = Thread.shared();
   readonly #client: number;
-  readonly #replies = new Map<number, (reply: Reply) => void>();
-  readonly #leases = new Map<number, RemoteLease>();
+  readonly #replies = new IdMap<(reply: Reply) => void>();
+  readonly #leases = new IdMap<RemoteLease>();
   readonly #isGone = (): boolean => this.#whyGone !== undefined;
   readonly #clock: Clock;
   readonly #background = new Tasks();
@@ -80,24 +80,25 @@ export class WorkerEngine implements Engine {
   /** The failed acquires whose requests the thread may still be taking back. */
   #unsettledCount = 0;
   #whyGone: string | undefined;
+  #block: BigInt64Array = new BigInt64Array();
 
   constructor(opening: Opening, clock: Clock) {
     this.#clock = clock;
     this.#client = this.#thread.join({ heard: (message) => this.#heard(message), gone: (why) => this.#gone(why) });
-    this.#post({ type: "open", ...opening });
+    this.#post(["open", opening]);
   }
 
   connected(): Promise<void> {
-    return this.#order({ type: "connected" });
+    return this.#order(["connected"]);
   }
 
   nodes(): Promise<Nodes> {
-    return this.#order({ type: "nodes" });
+    return this.#order(["nodes"]);
   }
 
   async acquire(spec: LockSpec, cancellation: Cancellation): Promise<KeptLease> {
     try {
-      return this.#keep(await this.#orderUntil({ type: "acquire", spec }, cancellation));
+      return this.#keep(await this.#order(["acquire", packSpec(spec)], cancellation));
     } catch (error) {
       if (this.#unsettledCount++ === 0) void this.#background.add(this.#settle());
       throw error;
@@ -105,24 +106,24 @@ export class WorkerEngine implements Engine {
   }
 
   async adopt(spec: LockSpec, grant: GrantNames, cancellation: Cancellation): Promise<KeptLease> {
-    return this.#keep(await this.#orderUntil({ type: "adopt", spec, grant }, cancellation));
+    return this.#keep(await this.#order(["adopt", packSpec(spec), grant], cancellation));
   }
 
   async status(resource: string, cancellation: Cancellation): Promise<Status> {
-    const status = await this.#orderUntil<Status>({ type: "status", resource }, cancellation);
+    const status = await this.#order<Status>(["status", resource], cancellation);
     return status.held ? { ...status, permits: status.permits && { ...status.permits } } : { ...status };
   }
 
   release(names: LeaseNames, closeMs = 0): Promise<void> {
     this.#remove(names.key);
-    return this.#background.add(this.#order({ type: "release", names, closeMs }));
+    return this.#background.add(this.#order(["release", packNames(names), closeMs]));
   }
 
   releaseAsDone(names: LeaseNames, deadline: number): DoneRelease {
     this.#remove(names.key);
     const result = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
     return {
-      confirmed: this.#background.add(this.#order({ type: "releaseAsDone", names, deadline, result })),
+      confirmed: this.#background.add(this.#order(["releaseAsDone", packNames(names), deadline, result])),
       block: () => {
         this.#thread.outbox.flush();
         Atomics.wait(result, 0, RESULT.pending, deadline - this.#clock.now() + STUCK_AFTER_MS);
@@ -133,29 +134,29 @@ export class WorkerEngine implements Engine {
 
   async transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {
     this.#remove(names.key);
-    const transferred = await this.#background.add(this.#order<Transferred>({ type: "transfer", names, to }));
+    const transferred = await this.#background.add(this.#order<Transferred>(["transfer", packNames(names), to]));
     return { ...transferred, resources: [...transferred.resources] };
   }
 
   forget(key: number): void {
     this.#remove(key);
-    this.#post({ type: "forget", key });
+    this.#post(["forget", key]);
     // The program may be in synchronous work, during which the thread must not renew what counts as lost.
     this.#thread.outbox.flush();
   }
 
   async finish(): Promise<void> {
-    await Promise.allSettled([this.#order({ type: "finish" }), this.#background.settled()]);
+    await Promise.allSettled([this.#order(["finish"]), this.#background.settled()]);
   }
 
   async wake(): Promise<void> {
-    await Promise.allSettled([this.#order({ type: "wake" })]);
-    this.#changed(this.#leases.keys());
+    await Promise.allSettled([this.#order(["wake"])]);
+    this.#changed(this.#leases.values());
   }
 
   async renewed(): Promise<void> {
-    await Promise.allSettled([this.#order({ type: "renewed" })]);
-    this.#changed(this.#leases.keys());
+    await Promise.allSettled([this.#order(["renewed"])]);
+    this.#changed(this.#leases.values());
   }
 
   async stop(): Promise<void> {
@@ -167,13 +168,12 @@ export class WorkerEngine implements Engine {
   async #settle(): Promise<void> {
     while (this.#unsettledCount > 0) {
       const count = this.#unsettledCount;
-      await this.#order({ type: "settled" });
+      await this.#order(["settled"]);
       this.#unsettledCount -= count;
     }
   }
 
-  #keep(shared: SharedLease): KeptLease {
-    const lease = new RemoteLease(shared, this.#isGone);
+  #keep(lease: RemoteLease): KeptLease {
     this.#leases.set(lease.names.key, lease);
     this.#planLook(lease, steadyNow(), remainingAt(lease.facts, this.#clock.now()));
     this.#setTimer();
@@ -185,14 +185,14 @@ export class WorkerEngine implements Engine {
     this.#clearTimer();
     const steady = steadyNow();
     const now = this.#clock.now();
-    const over: number[] = [];
+    const over: RemoteLease[] = [];
     for (const lease of this.#looks.upTo(steady)) {
       const remainingMs = remainingAt(lease.facts, now);
       if (remainingMs > 0) {
         this.#planLook(lease, steady, remainingMs);
       } else {
         this.#looks.delete(lease.look);
-        over.push(lease.names.key);
+        over.push(lease);
       }
     }
     this.#setTimer();
@@ -224,48 +224,47 @@ export class WorkerEngine implements Engine {
     this.#leases.delete(key);
   }
 
-  async #order<T>(order: Order, id = ++this.#lastId): Promise<T> {
-    if (this.#whyGone !== undefined) throw closed("not_applied", this.#whyGone);
-    this.#post({ type: "order", id, order });
-    const reply = await keepAlive(new Promise<Reply>((resolve) => this.#replies.set(id, resolve)));
-    // An error that is made here has the caller in its stack.
-    if ("error" in reply) throw unpackError(reply.error);
-    return reply.value as T;
-  }
-
   /** A cancelled order still waits for its reply: a lease that came first has to reach who can release it. */
-  async #orderUntil<T>(order: Order, cancellation: Cancellation): Promise<T> {
-    cancellation.throwIfCancelled();
+  async #order<T>(order: Order, cancellation?: Cancellation): Promise<T> {
     const id = ++this.#lastId;
-    const reply = this.#order<T>(order, id);
-    try {
-      return await cancellation.wait<T>((resolve, reject) => void reply.then(resolve, reject));
-    } catch (error) {
-      if (this.#replies.has(id)) this.#post({ type: "cancel", id });
-      return reply.catch(() => Promise.reject(error));
-    }
+    cancellation?.listen(() => {
+      if (this.#replies.get(id)) this.#post(["cancel", id]);
+    });
+    if (this.#whyGone !== undefined) throw closed("not_applied", this.#whyGone);
+    this.#post(["order", id, order]);
+    const reply = await keepAlive(new Promise<Reply>((resolve) => this.#replies.set(id, resolve)));
+    if (reply[0] === "resolved") return reply[2] as T;
+    cancellation?.throwIfCancelled();
+    // An error that is made here has the caller in its stack.
+    throw unpackError(reply[2]);
   }
 
   #heard(message: ToClient): void {
-    if (message.type === "changed") {
-      this.#post({ type: "seen" });
-      this.#changed(message.keys);
+    if (message[0] === "block") {
+      this.#block = message[1];
+    } else if (message[0] === "changed") {
+      this.#post(["seen"]);
+      this.#changed(message[1].flatMap((key) => this.#leases.get(key) ?? []));
+    } else if (message[0] === "kept") {
+      const [, id, names, firstCell, sessionPlace] = message;
+      const lease = new RemoteLease(unpackNames(names), [this.#block, firstCell], sessionPlace, this.#isGone);
+      this.#heard(["resolved", id, lease]);
     } else {
-      this.#replies.get(message.id)?.(message);
-      this.#replies.delete(message.id);
+      this.#replies.get(message[1])?.(message);
+      this.#replies.delete(message[1]);
     }
   }
 
-  #changed(keys: Iterable<number>): void {
-    for (const key of keys) this.#leases.get(key)?.onChange?.();
+  #changed(leases: RemoteLease[]): void {
+    for (const lease of leases) lease.onChange?.();
   }
 
   #gone(why: string): void {
     this.#whyGone ??= why;
     this.#clearTimer();
-    for (const reply of this.#replies.values()) reply({ error: packError(closed("unknown", this.#whyGone)) });
+    for (const reply of this.#replies.values()) reply(["rejected", 0, packError(closed("unknown", this.#whyGone))]);
     this.#replies.clear();
-    this.#changed(this.#leases.keys());
+    this.#changed(this.#leases.values());
   }
 
   #post(message: ToWorker): void {

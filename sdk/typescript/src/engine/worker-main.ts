@@ -18,13 +18,13 @@ const engines = new Map<number, ServedEngine>();
 bootClock.lead = (workerData as WorkerData).clockLead;
 
 // The program listens for warnings on the main thread. They have to arrive before the reply after which it may exit.
-process.emitWarning = (warning) => outbox.post(NO_CLIENT, { type: "warning", text: String(warning) });
+process.emitWarning = (warning) => outbox.post(NO_CLIENT, ["warning", String(warning)]);
 
-port.on("message", ({ sentAt, messages }: Batch<ToWorker>) => {
+port.on("message", ([sentAt, messages]: Batch<ToWorker>) => {
   if (steadyNow() < sentAt) throw new Error("its clock differs from that of the main thread");
   for (const [client, message] of messages) {
-    if (message.type === "open") engines.set(client, new ServedEngine(message, (reply) => outbox.post(client, reply)));
+    if (message[0] === "open") engines.set(client, new ServedEngine(message[1], (reply) => outbox.post(client, reply)));
     else engines.get(client)?.heard(message);
-    if (message.type === "stop") engines.delete(client);
+    if (message[0] === "stop") engines.delete(client);
   }
 });

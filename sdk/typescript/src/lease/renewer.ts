@@ -1,6 +1,7 @@
 // Decides when to renew which lease of a client. It reads no clock and sends nothing: callers pass the time
 // in, and get back the renewals to send and the facts that have changed. `tests/vectors/renewer.txt` has its rules.
 
+import { IdMap } from "../id-map.js";
 import { type Granted, Lease, type Renewal } from "./lease.js";
 import { Schedule } from "./schedule.js";
 import type { LeaseFacts, Loss } from "./state.js";
@@ -19,7 +20,7 @@ interface Due {
 }
 
 export class Renewer {
-  readonly #leases = new Map<number, Lease>();
+  readonly #leases = new IdMap<Lease>();
   readonly #renewals = new Schedule<Lease>();
   /** The leases by the time at which they become uncertain or lost. */
   readonly #turns = new Schedule<Lease>();
@@ -80,12 +81,12 @@ export class Renewer {
 
   /** Ends the pauses after failed renewals. */
   hurry(now: number): void {
-    this.#changeEach([...this.#leases.values()], (lease) => lease.hurry(now));
+    this.#changeEach(this.#leases.values(), (lease) => lease.hurry(now));
   }
 
   /** Counts every lease as lost, because none is renewed any more. */
   giveUp(): Change[] {
-    return this.#changeEach([...this.#leases.values()], (lease) => lease.lose("client_gone"));
+    return this.#changeEach(this.#leases.values(), (lease) => lease.lose("client_gone"));
   }
 
   /** Returns the leases that are due now or soon, so that one write carries them; nearest deadline first. */

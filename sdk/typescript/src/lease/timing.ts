@@ -28,8 +28,12 @@ interface Choices {
   readonly clockStepMs: number;
 }
 
+/** Most locks of a program have the same timing. One object for all of them stays in the CPU cache. */
+let last: Timing | undefined;
+
 export function timingOf({ ttlMs, renewEveryMs = ttlMs / 3, clockStepMs }: Choices): Timing {
   const marginMs = ttlMs / 100 + 20 + clockStepMs;
+  if (last?.ttlMs === ttlMs && last.renewEveryMs === renewEveryMs && last.marginMs === marginMs) return last;
   if (ttlMs < TTL_MS_MIN) {
     throw invalid(
       `a TTL of ${ttlMs} ms is too short for a safety margin of ${Math.ceil(marginMs)} ms: use at least 100 ms`,
@@ -42,7 +46,8 @@ export function timingOf({ ttlMs, renewEveryMs = ttlMs / 3, clockStepMs }: Choic
   const answerWithinMs = Math.min(clamp(ttlMs / 6, 100, 5_000), (ttlMs - renewEveryMs - marginMs) / 2);
   const retryAfterMs = clamp(ttlMs / 20, 20, 1_000);
   const doubtAfterMs = ttlMs / 2 + Math.min(answerWithinMs, ttlMs / 6);
-  return { ttlMs, renewEveryMs, answerWithinMs, marginMs, retryAfterMs, doubtAfterMs };
+  last = { ttlMs, renewEveryMs, answerWithinMs, marginMs, retryAfterMs, doubtAfterMs };
+  return last;
 }
 
 function clamp(value: number, min: number, max: number): number {

@@ -2,6 +2,7 @@
 
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
+import { IdMap } from "../id-map.js";
 import { RENEWALS_UNDER_WAY_MAX } from "../lease/renewer.js";
 import { steadyNow, TimeLimit } from "../timers.js";
 import {
@@ -60,7 +61,7 @@ export class Connection {
   readonly #accessToken: AccessToken;
   readonly #shownToken: string | undefined;
   readonly #lines = new Lines();
-  readonly #unanswered = new Map<number, Call>();
+  readonly #unanswered = new IdMap<Call>();
   #phase: "opening" | "open" | "retired" | "closed" = "opening";
   #lastTag = OWN_TAG;
   #limit: TimeLimit | undefined;

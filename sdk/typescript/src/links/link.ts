@@ -55,9 +55,9 @@ export class Link {
   isOfOtherCell = false;
   readonly #context: LinkContext;
   /** Acquires have their own queues, so that none of them delays a renewal, and none that waits delays a try. */
-  readonly #waits = new Set<Call>();
-  readonly #tries = new Set<Call>();
-  readonly #others = new Set<Call>();
+  #waits = new Set<Call>();
+  #tries = new Set<Call>();
+  #others = new Set<Call>();
   /** The current connection, the one that is being opened, and the retired ones. */
   readonly #connections = new Set<Connection>();
   #current: Connection | undefined;
@@ -81,7 +81,7 @@ export class Link {
   #notBefore = 0;
   #retry: Timer | undefined;
   /** The limits of this turn's calls, by their lengths. They start with the flush. */
-  readonly #newLimits = new Map<number, AnswerLimit>();
+  #newLimits = new Map<number, AnswerLimit>();
   #isFlushPlanned = false;
 
   constructor(address: Address, context: LinkContext) {
@@ -185,7 +185,7 @@ export class Link {
         call.late(`no answer from ${this.address.text} within ${Math.round(withinMs)} ms`);
       });
     }
-    this.#newLimits.clear();
+    this.#newLimits = new Map();
   }
 
   get #hasCalls(): boolean {
@@ -199,6 +199,8 @@ export class Link {
     if (this.#current) this.#current.send(this.#others, this.#tries, this.#waits);
     else if (this.#opening || this.#broken || steadyNow() >= this.#notBefore) void this.#open();
     else this.#failCalls();
+    // Old sets would burden the garbage collector: see `IdMap`.
+    if (!this.#hasCalls) [this.#waits, this.#tries, this.#others] = [new Set(), new Set(), new Set()];
   }
 
   get #queued(): Call[] {

@@ -84,13 +84,16 @@ export class Round {
 
   /** Tries the best connection that this round hasn't tried, and where its redirects lead. */
   attempt(cancellation?: Cancellation): Promise<Attempt> {
-    const start = (resolve: (attempt: Attempt) => void) => {
-      this.#resolve = resolve;
-      const link = this.#hasLateSuccess ? undefined : this.links.pick(this.#tried);
-      if (link) this.#send(link, 0);
-      else this.#settle({ type: "none_left" });
-    };
+    const start = (resolve: (attempt: Attempt) => void) => this.start(resolve);
     return cancellation ? cancellation.wait(start) : new Promise(start);
+  }
+
+  /** Does the same without a promise. `resolve` is called once; for a failure, perhaps within this call or {@link end}. */
+  start(resolve: (attempt: Attempt) => void): void {
+    this.#resolve = resolve;
+    const link = this.#hasLateSuccess ? undefined : this.links.pick(this.#tried);
+    if (link) this.#send(link, 0);
+    else this.#settle({ type: "none_left" });
   }
 
   /** Lets each connection be tried once more. */
@@ -198,9 +201,11 @@ export class Round {
     const hasAnswer = attempt.type === "decided" || attempt.type === "passing";
     const { given } = this.links.cluster;
     const explained = attempt.type === "failed" ? { ...attempt, why: given.explained(attempt.why) } : attempt;
+    const result = hasAnswer ? attempt : (this.#lateDecision ?? explained);
+    const resolve = this.#resolve;
     this.#current?.withdraw();
-    this.#resolve?.(hasAnswer ? attempt : (this.#lateDecision ?? explained));
     this.#current = this.#resolve = this.#lateDecision = undefined;
+    resolve?.(result);
   }
 }
 
