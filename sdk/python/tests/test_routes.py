@@ -80,12 +80,12 @@ def test_a_release_that_is_always_redirected_is_unavailable(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("kunci_client._engine.decide._BRIEF_RETRY_FOR", 0.3)
-    with (
-        cell("a", R=redirect("R", "b")) as home,
-        Client(home) as client,
-        pytest.raises(Unavailable, match="gone"),
-    ):
-        client.acquire("r").release()
+    with cell("a", R=redirect("R", "b")) as home, Client(home) as client:
+        lock = client.acquire("r")
+        # A second release doesn't pretend that the lock is free.
+        for _ in range(2):
+            with pytest.raises(Unavailable, match="gone"):
+                lock.release()
 
 
 def test_renewals_that_hang_in_one_cell_do_not_delay_those_of_another(

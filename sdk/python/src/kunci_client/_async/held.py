@@ -115,7 +115,9 @@ class AsyncHeldLock(_BaseLock[AsyncFlag]):
         TaskNotice(lease, cancel)
 
     async def release(self, *, close_for: Duration = 0) -> None:
-        """Releases the lock, and waits up to 5 s for the server. A second release sends nothing.
+        """Releases the lock, and waits up to 5 s for the server.
+
+        A second release sends nothing, and fails if the first has failed.
 
         If the task is cancelled meanwhile, the release goes on in the background.
 

@@ -237,12 +237,12 @@ class ReleaseJob(Job[None]):
         return None if end is None or end is GIVEN_BACK else self._lease.lost_by(end.reason)
 
     def _start(self) -> None:
-        self._error = self._lost()
+        self._error = self._lost() or self._lease.release_error
         if not give_back(self._lease, self._closing, self._finish):
             self._wake()
 
     def _finish(self, release: asyncio.Task[KunciError | None]) -> None:
-        self._error = release.exception() or release.result()
+        self._error = self._lease.release_error = release.exception() or release.result()
         if self._is_abandoned and isinstance(self._error, Unrecorded):
             alert("%s", str(self._error))
         self._wake()

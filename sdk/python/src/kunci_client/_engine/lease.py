@@ -64,6 +64,8 @@ class Lease:
     is_single: bool = False
     # The engine sets this when the release or the transfer begins.
     is_given_back: bool = False
+    # Why no server has confirmed the release.
+    release_error: BaseException | None = None
     # The engine calls these after each change. They are the library's own, and never block.
     watchers: set[Callable[[], object]] = field(default_factory=set)
     # This tells the hooks of an end at once, on the thread that has ended the lease.

@@ -77,7 +77,9 @@ class HeldLock(_BaseLock[Flag]):
         return notice_on_thread(self._lease, callback).cancel
 
     def release(self, *, close_for: Duration = 0) -> None:
-        """Releases the lock, and waits up to 5 s for the server. A second release sends nothing.
+        """Releases the lock, and waits up to 5 s for the server.
+
+        A second release sends nothing, and fails if the first has failed.
 
         After a `KeyboardInterrupt` the release goes on in the background.
 
