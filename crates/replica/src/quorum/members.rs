@@ -50,9 +50,6 @@ impl Quorum {
         if let Some(node_id) = replaces.filter(|id| !membership.voters.contains(id)) {
             return Err(ChangeRefused::NotAMember { node_id });
         }
-        if let Some(node_id) = replaces.filter(|_| membership.voters.len() == 1) {
-            return Err(ChangeRefused::LastVoter { node_id });
-        }
         let next_id = self.ids_used().next();
         // A node may be in the membership although the message that tells it to join was lost. It keeps the id that it was given.
         let pending =
@@ -85,6 +82,9 @@ impl Quorum {
         }
         if let Some(node_id) = known.filter(|id| Some(*id) != replaces) {
             return Err(ChangeRefused::Emptied { address: peer.to_owned(), node_id });
+        }
+        if let Some(node_id) = replaces.filter(|_| membership.voters.len() == 1) {
+            return Err(ChangeRefused::LastVoter { node_id });
         }
         check_no_learner(&membership)?;
         check_knows(&member, self.parts.feature_level())?;
