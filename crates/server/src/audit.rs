@@ -178,16 +178,12 @@ impl Audit {
     /// Waits at most `within` for the writer to write what is queued. Nothing is accepted after that.
     pub async fn stop(&self, within: Duration) {
         self.queue.close();
-        let queue = Arc::clone(&self.queue);
-        // Polls, because the writer is a thread and not a task.
-        drop(
-            kunci_process::timeout(within, async move {
-                while !queue.is_over() {
-                    kunci_process::sleep(Duration::from_millis(5)).await;
-                }
-            })
-            .await,
-        );
+        wait_until(within, || self.queue.is_over()).await;
+    }
+
+    /// Waits at most `within` until the files have all that this node has applied by now.
+    pub(crate) async fn flush(&self, within: Duration) {
+        wait_until(within, self.queue.mark()).await;
     }
 
     /// The directory that the files are in.
@@ -210,6 +206,16 @@ impl Audit {
             failures: counts.failures.load(Ordering::Relaxed),
         }
     }
+}
+
+/// Polls, because the writer is a thread and not a task.
+async fn wait_until(within: Duration, is_done: impl Fn() -> bool) {
+    let polling = async move {
+        while !is_done() {
+            kunci_process::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    drop(kunci_process::timeout(within, polling).await);
 }
 
 impl fmt::Debug for Audit {

@@ -197,12 +197,13 @@ fn who_held_a_resource_at_a_time_is_answered_from_the_files() {
     let (code, said) = kunci(&["audit", "--data", &data_text, "--held", "orders/42", "--at", at]);
     assert_eq!(code, Some(0), "{said}");
     assert!(said.contains("orders/42 was held by worker-7") && said.contains("released"), "{said}");
+    assert!(!said.contains("doubtful"), "{said}");
     node.kill();
     let (_, said) = kunci(&["audit", "--data", &data_text, "--held", "orders/42", "--json"]);
     let body: Value = serde_json::from_str(&said).unwrap();
     assert_eq!(
-        (&body["held"], &body["end"]["kind"], &body["certain"]),
-        (&json!(false), &json!("forced"), &json!(true))
+        (&body["held"], &body["end"]["kind"], &body["doubts"]),
+        (&json!(false), &json!("forced"), &json!([{ "why": "the audit log ends earlier" }]))
     );
     let (_, said) = kunci(&["audit", "--data", &data_text, "orders/42", "--kind", "denied"]);
     assert!(

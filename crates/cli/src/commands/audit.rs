@@ -13,7 +13,9 @@ use crate::output::{Form, Output};
 use crate::text::duration;
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser};
-use kunci_server::audit::{Backward, Forward, HeldAt, LineSieve, SearchFilter, files_of, now_ms, time_ms};
+use kunci_server::audit::{
+    Backward, Doubt, Forward, HeldAt, LineSieve, SearchFilter, files_of, now_ms, time_ms,
+};
 use kunci_server::config::{GivenValue, Setting};
 use kunci_types::SessionId;
 use std::io;
@@ -186,7 +188,11 @@ fn read_files(args: &AuditArgs, directory: &Path, output: &Output) -> Result<Exi
     }
     let failed = |error: io::Error| unreadable(directory, &error);
     if let Some(resource) = &args.held {
-        let found = HeldAt::find(&places, resource, args.at.unwrap_or_else(now_ms)).map_err(failed)?;
+        let at_ms = args.at.unwrap_or_else(now_ms);
+        let mut found = HeldAt::find(&places, resource, at_ms).map_err(failed)?;
+        if found.newest.as_deref().and_then(time_ms).is_some_and(|newest| newest < at_ms) {
+            found.doubts.push(Doubt::EndsEarlier);
+        }
         return held::print(resource, &found, output).map(|()| Exit::Done);
     }
     let sought = args.sought();

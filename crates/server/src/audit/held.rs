@@ -4,6 +4,7 @@ use super::files::AuditFile;
 use super::line::is_of_kind;
 use super::queued_key::{lock_of_key, name_in_lines};
 use super::read::{Forward, wall_time_of};
+use super::search::counts_only_refusals;
 use super::tail::ms_of;
 use kunci_api::wire::AuditRecord;
 use kunci_types::{AuditKind, LeaseEnd};
@@ -32,6 +33,8 @@ pub struct HeldAt {
 pub enum Doubt {
     /// There is no record from before that time.
     BeginsLater,
+    /// The files have no record from after that time, and their node may have stopped or fallen behind.
+    EndsEarlier,
     /// Older files were deleted or cut down to selected lines, and the complete files don't show who held the resource.
     OlderAreGone,
     /// This gap may hide a grant or an end.
@@ -86,7 +89,7 @@ impl HolderSearch {
 
     /// Takes the next record. It needs all gaps, and all records of the resource.
     pub fn take(&mut self, record: AuditRecord) {
-        if record.kind == AuditKind::Gap.as_str() && self.is_in_whole_file {
+        if record.kind == AuditKind::Gap.as_str() && self.is_in_whole_file && !counts_only_refusals(&record) {
             let from_ms = self.newest.as_deref().and_then(ms_of).unwrap_or(0);
             self.gaps.push(Gap { record, behind: self.count, from_ms });
         } else if record.resource.as_ref() == Some(&self.resource) && take(&mut self.leases, &record) {
@@ -291,6 +294,7 @@ mod tests {
         assert_eq!(gap("10"), []);
         assert_eq!(gap("19"), []);
         assert!(matches!(gap("25")[..], [Doubt::Gap(_)]));
+        assert_eq!(held(&format!("{STORY}\ngap 40 ,\"missing\":9"), "25").doubts, []);
         assert!(held(STORY, "00").doubts.is_empty());
         assert_eq!(held("log 10 ,\"nodeId\":1", "05").doubts, [Doubt::BeginsLater]);
     }

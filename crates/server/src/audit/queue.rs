@@ -81,6 +81,9 @@ pub(super) struct Counts {
 struct WaitingRecords {
     /// Each input, with the records that are missing before it.
     said: VecDeque<(MissingRecords, AuditInput)>,
+    /// How many inputs have ever been added, and how many of them are in the files.
+    added: u64,
+    written: u64,
     weight: usize,
     weight_max: usize,
     missing: MissingRecords,
@@ -205,6 +208,7 @@ impl Queue {
         waiting.weight += weight;
         let missing = std::mem::take(&mut waiting.missing);
         waiting.said.push_back((missing, said));
+        waiting.added += 1;
         // The writer empties the queue before it sleeps again, so only the first item needs to wake it.
         if waiting.said.len() == 1 {
             self.changed.notify_one();
@@ -232,6 +236,18 @@ impl Queue {
             (true, QueuePhase::Open) => QueueItem::Nothing,
             (true, QueuePhase::Closed | QueuePhase::Over) => QueueItem::Closed,
         }
+    }
+
+    /// Notes that the inputs which the writer has taken are in the files.
+    pub(super) fn note_written(&self) {
+        let mut waiting = self.waiting();
+        waiting.written = waiting.added - waiting.said.len() as u64;
+    }
+
+    /// Returns a test of whether all inputs that were added by now are in the files.
+    pub(super) fn mark(&self) -> impl Fn() -> bool {
+        let added = self.waiting().added;
+        move || self.waiting().written >= added
     }
 
     /// Whether the input is a large entry, and the writer has time to spare.

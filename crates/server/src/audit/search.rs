@@ -37,7 +37,7 @@ pub struct SearchFilter {
 }
 
 impl SearchFilter {
-    /// Parses a line if it may match. Gap records always match, because the reader must know of them.
+    /// Parses a line if it may match. Gap records match too, because the reader must know of them.
     pub fn read(&self, line: &[u8]) -> Option<AuditRecord> {
         let is_sought =
             |kind: &[u8]| self.kinds.is_empty() || self.kinds.iter().any(|one| one.as_bytes() == kind);
@@ -54,7 +54,8 @@ impl SearchFilter {
         let is = |sought: &Option<String>, found: &Option<String>| sought.is_none() || sought == found;
         let in_time = self.is_in_time(&record.wall_time);
         if record.kind == AuditKind::Gap.as_str() && self.kinds.is_empty() {
-            return in_time;
+            // After an outage, those of refusals would bury a lock's own story.
+            return in_time && !(self.resource.is_some() && counts_only_refusals(record));
         }
         let kind = if self.kinds.is_empty() {
             !matches!(AuditKind::parse(&record.kind), Some(AuditKind::Log | AuditKind::Covered))
@@ -88,6 +89,11 @@ impl SearchFilter {
         };
         self.prefix.as_deref().is_none_or(has_prefix) && self.resource.as_deref().is_none_or(has_name)
     }
+}
+
+/// Whether a gap stands for no log entry, and so hides no grant or end.
+pub(super) fn counts_only_refusals(gap: &AuditRecord) -> bool {
+    gap.missing.is_some() && gap.from_index.is_none()
 }
 
 fn ip_of(record: &AuditRecord) -> Option<IpAddr> {
@@ -167,6 +173,17 @@ mod tests {
             );
             assert_eq!(filter.read(line.as_bytes()).is_some(), matches, "{sought} in {recorded}");
         }
+    }
+
+    #[test]
+    fn a_search_for_a_resource_has_only_the_gaps_that_may_hide_its_grants() {
+        let gap =
+            |rest| format!(r#"{{"kind":"gap","wallTime":"2026-01-01T00:00:00.000Z","missing":3{rest}}}"#);
+        let found = |resource: Option<&str>| {
+            let filter = SearchFilter { resource: resource.map(str::to_owned), ..SearchFilter::default() };
+            ["", r#","fromIndex":4,"toIndex":5"#].map(|rest| filter.read(gap(rest).as_bytes()).is_some())
+        };
+        assert_eq!((found(Some("r")), found(None)), ([false, true], [true, true]));
     }
 
     /// A denied try has no place in the replicated log.

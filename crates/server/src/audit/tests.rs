@@ -317,6 +317,20 @@ async fn a_flood_of_grants_does_not_wash_out_a_forced_release() {
     assert_eq!(held.doubts, [Doubt::OlderAreGone]);
 }
 
+#[tokio::test]
+async fn after_a_flush_the_files_have_what_was_applied_before() {
+    let (directory, mut fixture) = (kunci_harness::tempdir(), Fixture::new());
+    let audit = Audit::start(settings(directory.path())).unwrap();
+    audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
+
+    for index in 1..=5 {
+        audit.applied(fixture.some());
+        audit.flush(kunci_harness::HANG).await;
+        assert_eq!(records(directory.path()).pop().unwrap().at, Some(format!("{index}.4")));
+    }
+    stop(audit).await;
+}
+
 /// The log positions of two clusters can't be compared, so a search of mixed files would skip or repeat records.
 #[tokio::test]
 async fn the_audit_log_of_another_cluster_goes_into_a_directory_of_its_own() {

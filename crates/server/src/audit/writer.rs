@@ -203,7 +203,8 @@ impl AuditWriter {
             return;
         }
         let mut line = self.projector.own(&mut self.lines, AuditKind::Gap);
-        line.text("reason", "more came than could be written");
+        let what = if entries.is_some() { "more came" } else { "more requests were refused" };
+        line.text("reason", &format!("{what} than could be written"));
         line.number("missing", missing.count);
         if let Some((from, to)) = entries {
             line.number("fromIndex", from.get());
@@ -288,6 +289,7 @@ impl AuditWriter {
                         tracing::info!(resolved = "audit_log", %directory, "the audit log is written again");
                     }
                     self.failures = 0;
+                    self.queue.note_written();
                     self.queue.counts.written.fetch_add(std::mem::take(&mut self.count), Ordering::Relaxed);
                     return true;
                 }

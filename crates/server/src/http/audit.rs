@@ -15,6 +15,7 @@ use kunci_types::{CallerName, Owner, ResourceName, ResourceScope};
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
+use std::time::Duration;
 
 /// The default page size.
 const PAGE_DEFAULT: u64 = 100;
@@ -22,6 +23,8 @@ const PAGE_DEFAULT: u64 = 100;
 const PAGE_MAX: u64 = 1_000;
 /// The most bytes that one call reads. Its answer tells where the next call goes on.
 const SCAN_BYTES_MAX: u64 = 16 << 20;
+/// How long a call that begins at the end of the log waits for the newest records. A broken disk leaves the older ones readable.
+const FLUSHED_WITHIN: Duration = Duration::from_secs(1);
 /// The largest number that JSON and JavaScript carry exactly.
 const NUMBER_MAX: u64 = (1 << 53) - 1;
 
@@ -51,10 +54,10 @@ const NUMBER_MAX: u64 = (1 << 53) - 1;
 ))]
 pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let search = search(query.as_deref()).map_err(|invalid| context.service.refuse(invalid))?;
-    let found = read_files(&context, &from, scope_of(&search.sought), move |directory, names| {
-        search.run(directory, names)
-    })
-    .await?;
+    let (scope, is_from_end) = (scope_of(&search.sought), search.before.is_none());
+    let found =
+        read_files(&context, &from, scope, is_from_end, move |directory, names| search.run(directory, names))
+            .await?;
     let body = AuditBody {
         records: found.records,
         next: found.next.map(|next| next.to_string()),
@@ -95,19 +98,21 @@ pub(super) async fn scan_audit(
     RawQuery(query): RawQuery,
 ) -> Answer {
     let scan = scan(query.as_deref()).map_err(|invalid| context.service.refuse(invalid))?;
-    let (mut body, _) = read_files(&context, &from, scope_of(&scan.sought), move |directory, names| {
-        scan.run(directory, names)
-    })
-    .await?;
+    let (scope, is_from_end) = (scope_of(&scan.sought), matches!(scan.start, ScanStart::End));
+    let (mut body, _) =
+        read_files(&context, &from, scope, is_from_end, move |directory, names| scan.run(directory, names))
+            .await?;
     (body.node_id, body.revision) = (context.service.cluster_ids().node_id.get(), context.service.revision());
     ok(Ok(Stamped { body, position: context.service.position() }))
 }
 
 /// Checks the client's right, and calls `read` with the audit log's directory and index on a thread that may block.
+/// A read from the end of the log has all that the node has applied before the call.
 async fn read_files<T: Send + 'static>(
     context: &HandlerContext,
     from: &CallSource,
     scope: ResourceScope,
+    is_from_end: bool,
     read: impl FnOnce(&Path, &NameIndex) -> io::Result<T> + Send + 'static,
 ) -> Result<T, Box<Refused>> {
     context.service.admit_here(from, CallKind::SearchAudit, scope)?;
@@ -115,6 +120,9 @@ async fn read_files<T: Send + 'static>(
         let detail = "this node keeps no audit log: it was started with --audit=false";
         return Err(context.service.refuse(Problem::new(Code::NotFound, detail)));
     };
+    if is_from_end {
+        audit.flush(FLUSHED_WITHIN).await;
+    }
     let overloaded = |detail: String| context.service.refuse(Problem::new(Code::Overloaded, detail));
     let place = context.searches.take(from.address);
     let place = place.map_err(|no_place| {

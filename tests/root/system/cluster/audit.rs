@@ -74,7 +74,7 @@ fn with_leader_only_auditing_each_node_has_gaps_for_the_time_that_it_followed() 
         pair.has_story(1, "second gap");
         let doubted = pair.audit(1, "--held third");
         assert!(doubted.contains("doubtful") && doubted.contains("see the leader's audit log"), "{doubted}");
-        assert!(!pair.audit(0, "--held third").contains("doubtful"));
+        assert!(!pair.audit(0, "--held third").contains("gap"));
     }
 }
 

@@ -81,6 +81,7 @@ pub(super) fn best(cells: impl Iterator<Item = Vec<HeldAt>>) -> HeldAt {
 fn doubt(doubt: &Doubt) -> DoubtJson<'_> {
     match doubt {
         Doubt::BeginsLater => DoubtJson { gap: None, why: "the audit log begins later" },
+        Doubt::EndsEarlier => DoubtJson { gap: None, why: "the audit log ends earlier" },
         Doubt::OlderAreGone => DoubtJson { gap: None, why: "older files of the audit log are gone" },
         Doubt::Gap(gap) => DoubtJson { gap: Some(gap), why: "a gap" },
         Doubt::QueuedKeys => DoubtJson { gap: None, why: "keys of etcd or ZooKeeper clients queued for it" },
@@ -106,6 +107,10 @@ fn text(resource: &str, found: &HeldAt) -> String {
     for doubt in &found.doubts {
         lines.push(match doubt {
             Doubt::BeginsLater => "  doubtful: this audit log begins later".to_owned(),
+            Doubt::EndsEarlier => {
+                let newest = found.newest.as_deref().unwrap_or_default();
+                format!("  doubtful: these files end at {newest}; --endpoints asks the cluster")
+            }
             Doubt::OlderAreGone => {
                 "  doubtful: the older files of this audit log are gone, and the newer ones say nothing about it".to_owned()
             }
