@@ -2,6 +2,7 @@
 
 import socket
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager
 
 import pytest
@@ -82,10 +83,12 @@ def test_a_release_that_is_always_redirected_is_unavailable(
     monkeypatch.setattr("kunci_client._engine.decide._BRIEF_RETRY_FOR", 0.3)
     with cell("a", R=redirect("R", "b")) as home, Client(home) as client:
         lock = client.acquire("r")
-        # A second release doesn't pretend that the lock is free.
-        for _ in range(2):
-            with pytest.raises(Unavailable, match="gone"):
-                lock.release()
+        # No further release pretends that the lock is free, during the first one or after it.
+        with ThreadPoolExecutor() as pool:
+            releases = [pool.submit(lock.release) for _ in range(2)]
+        assert [type(each.exception()) for each in releases] == [Unavailable] * 2
+    with pytest.raises(Unavailable, match="gone"):
+        lock.release()
 
 
 def test_renewals_that_hang_in_one_cell_do_not_delay_those_of_another(

@@ -117,7 +117,7 @@ class AsyncHeldLock(_BaseLock[AsyncFlag]):
     async def release(self, *, close_for: Duration = 0) -> None:
         """Releases the lock, and waits up to 5 s for the server.
 
-        A second release sends nothing, and fails if the first has failed.
+        A second release sends nothing, and has the outcome of the first.
 
         If the task is cancelled meanwhile, the release goes on in the background.
 

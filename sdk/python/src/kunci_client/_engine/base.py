@@ -41,12 +41,13 @@ class BaseEngine(ABC):
         self,
         chore: Coroutine[Any, Any, T],
         on_done: Callable[[asyncio.Task[T]], None] | None = None,
-    ) -> None:
+    ) -> asyncio.Task[T]:
         """Starts work that `close` and the end of the program wait for."""
         task = self.reactor.loop.create_task(chore)
         self._chores.add(task)
         self.reactor.chores.add(task)
         task.add_done_callback(partial(self._finish, on_done))
+        return task
 
     def close(self, on_settled: Callable[[], None] | None = None) -> None:
         """Ends the requests, and calls back when the chores are done."""

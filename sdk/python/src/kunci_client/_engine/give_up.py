@@ -36,7 +36,8 @@ def give_back(
             if closing == "done"
             else release(lease.keeper.links, lease.resource, lease, lease.session, closing)
         )
-        lease.engine.start_chore(chore, on_done if is_awaited else None)
+        task = lease.engine.start_chore(chore, on_done if is_awaited else None)
+        lease.release = task if is_awaited else None
     lease.engine.settle()
     return is_awaited
 

@@ -231,18 +231,23 @@ class ReleaseJob(Job[None]):
             raise lost
         if self._reactor.failure and not self._lease.is_given_back:
             raise self._why_ended()
+        first = self._lease.release
+        if first and first.done() and not first.cancelled() and (error := first.result()):
+            raise error
 
     def _lost(self) -> LockLost | None:
         end = self._lease.ending()
         return None if end is None or end is GIVEN_BACK else self._lease.lost_by(end.reason)
 
     def _start(self) -> None:
-        self._error = self._lost() or self._lease.release_error
-        if not give_back(self._lease, self._closing, self._finish):
+        self._error = self._lost()
+        if self._error is None and (first := self._lease.release):
+            first.add_done_callback(self._finish)
+        elif not give_back(self._lease, self._closing, self._finish):
             self._wake()
 
     def _finish(self, release: asyncio.Task[KunciError | None]) -> None:
-        self._error = self._lease.release_error = release.exception() or release.result()
+        self._error = release.exception() or release.result()
         if self._is_abandoned and isinstance(self._error, Unrecorded):
             alert("%s", str(self._error))
         self._wake()

@@ -4,6 +4,7 @@ It has no lock, so neither an interrupt nor a fork can leave it locked. Each cha
 operation on a built-in object.
 """
 
+import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -12,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from .. import _wire as wire
 from .._clock import MS, SECOND
-from .._errors import Certainty, LockLost
+from .._errors import Certainty, KunciError, LockLost
 from .._reserve import spend_reserve
 from .._state import Facts, Loss, State
 from .._timing import Timing
@@ -64,8 +65,8 @@ class Lease:
     is_single: bool = False
     # The engine sets this when the release or the transfer begins.
     is_given_back: bool = False
-    # Why no server has confirmed the release.
-    release_error: BaseException | None = None
+    # The release, if the lease was still held then. Further releases have its outcome.
+    release: asyncio.Task[KunciError | None] | None = None
     # The engine calls these after each change. They are the library's own, and never block.
     watchers: set[Callable[[], object]] = field(default_factory=set)
     # This tells the hooks of an end at once, on the thread that has ended the lease.

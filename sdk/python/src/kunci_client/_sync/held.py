@@ -79,7 +79,7 @@ class HeldLock(_BaseLock[Flag]):
     def release(self, *, close_for: Duration = 0) -> None:
         """Releases the lock, and waits up to 5 s for the server.
 
-        A second release sends nothing, and fails if the first has failed.
+        A second release sends nothing, and has the outcome of the first.
 
         After a `KeyboardInterrupt` the release goes on in the background.
 
