@@ -189,8 +189,9 @@ fn read_files(args: &AuditArgs, directory: &Path, output: &Output) -> Result<Exi
     let failed = |error: io::Error| unreadable(directory, &error);
     if let Some(resource) = &args.held {
         let at_ms = args.at.unwrap_or_else(now_ms);
-        let mut found = HeldAt::find(&places, resource, at_ms).map_err(failed)?;
-        if found.newest.as_deref().and_then(time_ms).is_some_and(|newest| newest < at_ms) {
+        let newest = held::newest_replicated(&places).map_err(failed)?;
+        let mut found = HeldAt { newest, ..HeldAt::find(&places, resource, at_ms).map_err(failed)? };
+        if found.newest.as_deref().and_then(time_ms).is_none_or(|newest| newest < at_ms) {
             found.doubts.push(Doubt::EndsEarlier);
         }
         return held::print(resource, &found, output).map(|()| Exit::Done);

@@ -93,3 +93,18 @@ fn audit_prefers_the_cluster_of_the_environment_to_files_in_the_working_director
 
     assert_eq!((code(None), code(Some("127.0.0.1:1"))), (Some(0), Some(69)));
 }
+
+#[test]
+fn a_refusal_by_a_node_that_is_cut_off_does_not_show_that_its_audit_log_is_current() {
+    let directory = kunci_harness::tempdir();
+    let lines = r#"{"kind":"granted","wallTime":"2026-01-01T01:00:00.000Z","at":"7.0","resource":"other"}
+{"kind":"denied","wallTime":"2026-01-01T03:00:00.000Z","resource":"r"}
+"#;
+    fs::write(directory.path().join("audit.jsonl"), lines).unwrap();
+    let said = |at: &str| run(kunci(None, &format!("audit --held r --at {at} --data")).arg(directory.path()));
+
+    assert_eq!(
+        ["2026-01-01T01:00", "2026-01-01T02:00"].map(|at| said(at).stdout.contains("doubtful")),
+        [false, true]
+    );
+}

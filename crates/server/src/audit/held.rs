@@ -35,6 +35,8 @@ pub enum Doubt {
     BeginsLater,
     /// The files have no record from after that time, and their node may have stopped or fallen behind.
     EndsEarlier,
+    /// A node that wasn't read may be ahead of the others.
+    UnreadNodes,
     /// Older files were deleted or cut down to selected lines, and the complete files don't show who held the resource.
     OlderAreGone,
     /// This gap may hide a grant or an end.

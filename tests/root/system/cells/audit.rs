@@ -48,7 +48,7 @@ fn a_record_of_all_nodes_comes_once_and_one_of_a_single_node_comes_too_even_with
     cluster.kill(0);
     cluster.kill(1);
     let held = exits(69, &mut at(2, "audit --held job --json"));
-    assert_eq!((&held.json()["grant"]["owner"], &held.json()["certain"]), (&"second".into(), &true.into()));
+    assert_eq!((&held.json()["grant"]["owner"], &held.json()["certain"]), (&"second".into(), &false.into()));
     assert_eq!(held.stderr.matches("is missing").count(), 2, "{held:?}");
     let said = exits(69, &mut at(2, "audit job")).stderr;
     assert!(said.contains(&format!("it lacks the records of the node at {}", addresses[0])), "{said}");

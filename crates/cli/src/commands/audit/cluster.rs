@@ -10,7 +10,7 @@ use crate::output::Output;
 use futures::future::join_all;
 use kunci_api::wire::Code;
 use kunci_client::unstable::wire::Calls;
-use kunci_server::audit::{HolderSearch, now_ms};
+use kunci_server::audit::{Doubt, HolderSearch, now_ms};
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -149,7 +149,8 @@ impl ClusterLogs<'_> {
             let searches = nodes.iter_mut().map(|log| log.find_holder(HolderSearch::new(resource, at_ms)));
             join_all(searches).await.into_iter().flatten().collect()
         });
-        let found = held::best(join_all(cells).await.into_iter());
+        let mut found = held::best(join_all(cells).await.into_iter());
+        found.doubts.extend(self.check_each_node().is_err().then_some(Doubt::UnreadNodes));
         self.report_failures();
         if found.grant.is_none() {
             self.check_each_cell()?;

@@ -5,9 +5,10 @@ use crate::exit::Failure;
 use crate::output::Output;
 use crate::text::names;
 use kunci_api::wire::AuditRecord;
-use kunci_server::audit::{Doubt, HeldAt};
+use kunci_server::audit::{AuditFile, Backward, Doubt, HeldAt};
 use kunci_types::Quoted;
 use serde::Serialize;
+use std::io;
 
 /// The answer under `--json`.
 #[derive(Serialize)]
@@ -62,6 +63,17 @@ pub(super) fn print(resource: &str, found: &HeldAt, output: &Output) -> Result<(
     output.answer(&serde_json::json!(body), |_| text(resource, found))
 }
 
+/// The time up to which files have the cluster's records. A node that is cut off still records what it refuses, which doesn't count.
+pub(super) fn newest_replicated(files: &[AuditFile]) -> io::Result<Option<String>> {
+    let mut lines = Backward::open(files)?;
+    while let Some(line) = lines.next()? {
+        if let Ok(AuditRecord { at: Some(_), wall_time, .. }) = serde_json::from_slice(line) {
+            return Ok(Some(wall_time));
+        }
+    }
+    Ok(None)
+}
+
 /// Chooses among the answers of each cell's nodes. A node may lack records, and a resource may have moved between cells.
 pub(super) fn best(cells: impl Iterator<Item = Vec<HeldAt>>) -> HeldAt {
     let rank =
@@ -82,6 +94,7 @@ fn doubt(doubt: &Doubt) -> DoubtJson<'_> {
     match doubt {
         Doubt::BeginsLater => DoubtJson { gap: None, why: "the audit log begins later" },
         Doubt::EndsEarlier => DoubtJson { gap: None, why: "the audit log ends earlier" },
+        Doubt::UnreadNodes => DoubtJson { gap: None, why: "not every node was read" },
         Doubt::OlderAreGone => DoubtJson { gap: None, why: "older files of the audit log are gone" },
         Doubt::Gap(gap) => DoubtJson { gap: Some(gap), why: "a gap" },
         Doubt::QueuedKeys => DoubtJson { gap: None, why: "keys of etcd or ZooKeeper clients queued for it" },
@@ -107,10 +120,8 @@ fn text(resource: &str, found: &HeldAt) -> String {
     for doubt in &found.doubts {
         lines.push(match doubt {
             Doubt::BeginsLater => "  doubtful: this audit log begins later".to_owned(),
-            Doubt::EndsEarlier => {
-                let newest = found.newest.as_deref().unwrap_or_default();
-                format!("  doubtful: these files end at {newest}; --endpoints asks the cluster")
-            }
+            Doubt::EndsEarlier => "  doubtful: the cluster's records in these files end before that time; --endpoints asks the cluster".to_owned(),
+            Doubt::UnreadNodes => "  doubtful: a node that wasn't read may have later records".to_owned(),
             Doubt::OlderAreGone => {
                 "  doubtful: the older files of this audit log are gone, and the newer ones say nothing about it".to_owned()
             }
