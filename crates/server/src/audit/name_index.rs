@@ -34,10 +34,10 @@ impl FileId {
 
 /// The newest blocks, oldest first. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct NameIndex(Arc<Mutex<VecDeque<Block>>>);
+pub(crate) struct NameIndex(Arc<Mutex<VecDeque<IndexedBlock>>>);
 
 /// Consecutive lines of a file.
-struct Block {
+struct IndexedBlock {
     file: FileId,
     bytes: Range<u64>,
     names: BloomFilter,
@@ -51,7 +51,7 @@ impl NameIndex {
             // A new file may have the inode of a deleted one.
             blocks.retain(|block| block.file != file);
             // The first block is always read, so that a search learns the time at which the file begins.
-            blocks.push_back(Block { file, bytes: offset..offset, names: BloomFilter::EVERY_NAME });
+            blocks.push_back(IndexedBlock { file, bytes: offset..offset, names: BloomFilter::EVERY_NAME });
         }
         while let (Some(block), false) = (blocks.back_mut(), written.is_empty()) {
             let length = memchr(b'\n', written).map_or(written.len(), |end| end + 1);
@@ -63,7 +63,7 @@ impl NameIndex {
                 if blocks.len() >= BLOCKS_MAX {
                     blocks.pop_front();
                 }
-                blocks.push_back(Block { file, bytes: end..end, names: BloomFilter::NO_NAME });
+                blocks.push_back(IndexedBlock { file, bytes: end..end, names: BloomFilter::NO_NAME });
             }
         }
     }
@@ -85,12 +85,12 @@ impl NameIndex {
         parts
     }
 
-    fn blocks(&self) -> MutexGuard<'_, VecDeque<Block>> {
+    fn blocks(&self) -> MutexGuard<'_, VecDeque<IndexedBlock>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Block {
+impl IndexedBlock {
     /// Adds a line, or a piece of one. `field` finds where the name of its resource begins.
     fn add(&mut self, line: &[u8], field: &Finder<'_>) {
         self.bytes.end += line.len() as u64;
