@@ -2,8 +2,9 @@
 //!
 //! Live holders must not be affected. The three nodes run in this process, on real sockets.
 
-use kunci_harness::HANG;
 use kunci_harness::native_node::{Client, Node, field, three, until};
+use kunci_harness::node::LATE_AFTER_VARIABLE;
+use kunci_harness::{HANG, is_in_own_process_under};
 use kunci_replica::Lead;
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -105,6 +106,10 @@ async fn leases_end_together(leader: &Node, round: &str) {
 /// Mass expiry, first under the original leader and then under a new one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn live_holders_feel_nothing_of_leases_that_end_together() {
+    // Nodes in a test's process read the limit for late writes from its variables.
+    if !is_in_own_process_under(&[&format!("{LATE_AFTER_VARIABLE}={}", HANG.as_millis())]) {
+        return;
+    }
     let [first, second, third] = three().await;
     assert_eq!(first.replica.lead(), Lead::Here);
     leases_end_together(&first, "1").await;
