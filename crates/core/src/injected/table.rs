@@ -197,12 +197,7 @@ impl LockTable {
             RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::Session(_) => None,
         });
         let largest = records.all_holdings().map(|holding| holding.token).chain(ended).max();
-        let revision = self
-            .head
-            .revision
-            .get()
-            .saturating_sub(by)
-            .max(largest.map_or(0, kunci_types::FencingToken::get));
+        let revision = self.head.revision.get().saturating_sub(by).max(largest.map_or(0, FencingToken::get));
         if let Some(revision) = Revision::new(revision) {
             self.head.revision = revision;
         }
