@@ -1,6 +1,7 @@
 """Builds the driver of each language with the checkout's library, and returns the command that runs it."""
 
 import json
+import os
 import shutil
 from collections.abc import Callable
 from functools import cache
@@ -57,7 +58,14 @@ def java(room: Room) -> list[str]:
     return ["java", "-cp", f"{classes}:{jars}/*", "Driver"]
 
 
-BUILDS: dict[str, Callable[[Room], list[str]]] = {"Go": go, "Python": python, "TypeScript": typescript, "Java": java}
+def rust(room: Room) -> list[str]:
+    # With kunci-cli among the packages, the dependencies have the features of the source install, and aren't compiled again.
+    packages = ["--package=kunci-bench", "--package=kunci-cli"]
+    room.download(["cargo", "build", "--locked", "--release", *packages, "--example=wide-driver"], cwd=ROOT)
+    return [str(ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release/examples/wide-driver")]
+
+
+BUILDS: dict[str, Callable[[Room], list[str]]] = {"Rust": rust, "Go": go, "Python": python, "TypeScript": typescript, "Java": java}
 
 
 @cache

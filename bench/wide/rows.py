@@ -185,7 +185,7 @@ def libraries() -> Iterator[Row]:
         own = Side(ONE, Calls("Java", f"kunci:{kind}", 10, is_hot=True))
         other = Side(REDIS, Calls("Java", f"redisson:{kind}", 10, is_hot=True))
         yield Row(f"Java: {kind} on one name, 10 callers", "Redisson", CLIENT, own, other)
-    for name, language, work, _, _ in pairs:
+    for name, language, work in [("Rust", "Rust", "kunci"), *(pair[:3] for pair in pairs)]:
         yield Row(f"{name}: holding 10,000 locks", "a whole core", CORES, Side(ONE, Holding(language, work, 10_000)), None, 0.05, rounds=1)
 
 
