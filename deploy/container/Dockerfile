@@ -1,5 +1,5 @@
 # The build context is the image's file tree. Each release has it as an archive, with this file in it:
-#   docker build --tag kunci:0.4.0 - <kunci-0.4.0-image-tree.tar.gz
+#   docker build --tag kunci:0.5.0 - <kunci-0.5.0-image-tree.tar.gz
 FROM scratch
 COPY etc/ /etc/
 # A builder that knows no platforms leaves this empty: give it --build-arg TARGETARCH=arm64 on ARM.

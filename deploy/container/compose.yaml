@@ -3,7 +3,7 @@
 name: kunci
 
 x-container: &container
-  image: kunci:0.4.0
+  image: kunci:0.5.0
   pull_policy: never
   read_only: true
   cap_drop: [ALL]

@@ -13,7 +13,7 @@ resources:
 images:
   # Add `newName` with the name under which you have pushed the image to your registry.
   - name: kunci
-    newTag: 0.4.0
+    newTag: 0.5.0
 
 # Puts the namespace into the names of the guard, so that deleting one install leaves the guard of another.
 # An overlay that sets another namespace needs a copy of this block.

@@ -8,7 +8,7 @@ trap 'rm -rf "$project"' EXIT
 cp -R "$here"/integrations/{electors,process} "$project"
 cd "$project"
 cp "$here"/kubernetes/go.{mod,sum} .
-go mod edit -module=kunci.example/integrations -require=kunci.example/kunci-kubernetes@v0.4.0
+go mod edit -module=kunci.example/integrations -require=kunci.example/kunci-kubernetes@v0.5.0
 
 case $1 in
 oldest)

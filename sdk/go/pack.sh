@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 repo=$(cd ../.. && pwd)
 out=$repo/target/sdk/go
-version=v0.4.0
+version=v0.5.0
 
 rm -rf "$out/dist"
 go build -o "$out/pack" dev/pack/main.go

@@ -4,7 +4,7 @@
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 source "$(dirname "$0")/dev/common.sh"
-client=$out/dist/kunci-client-0.4.0.jar
+client=$out/dist/kunci-client-0.5.0.jar
 rm -rf "$out"/{build,dist,docs,driver*} "$repository/kunci"
 
 # These files need monitors, and say why. No virtual thread parks inside them.

@@ -9,7 +9,7 @@ source "$(dirname "$0")/dev/common.sh"
 rm -f "$repository"/kunci/*/*/*-javadoc.jar
 install_from_clone
 for module in kunci-*; do
-    jar -tf "$repository/kunci/$module/0.4.0/$module-0.4.0-javadoc.jar" | grep 'package-summary.html$'
+    jar -tf "$repository/kunci/$module/0.5.0/$module-0.5.0-javadoc.jar" | grep 'package-summary.html$'
 done
 
 rm -rf "$out/spring"

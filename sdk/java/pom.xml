@@ -4,7 +4,7 @@
 
   <groupId>kunci</groupId>
   <artifactId>kunci-parent</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
   <packaging>pom</packaging>
   <description>The Java libraries of kunci, a distributed lock service</description>
 

@@ -6,7 +6,7 @@ require (
 	github.com/go-redsync/redsync/v4 v4.18.1
 	github.com/redis/go-redis/v9 v9.24.0
 	go.etcd.io/etcd/client/v3 v3.7.4
-	kunci.example/kunci-client v0.4.0
+	kunci.example/kunci-client v0.5.0
 )
 
 require (

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 /// The years in which the clock is believed. A clock that was never set shows an earlier one. A clock that is far ahead would use up
 /// tokens for good, and every later cluster would begin below them. Each release keeps the end ten years ahead.
-const YEARS: Range<u64> = 2020..2037;
+const YEARS: Range<u64> = 2020..2038;
 /// The mean length of a year.
 const YEAR_MS: u64 = 31_556_952_000;
 

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: kunci
 description: A distributed lock service, with TLS and access tokens
-version: 0.4.0
-appVersion: 0.4.0
+version: 0.5.0
+appVersion: 0.5.0
 kubeVersion: ">=1.31.0-0"

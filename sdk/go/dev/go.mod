@@ -3,6 +3,6 @@ module kunci.example/dev
 
 go 1.22
 
-require kunci.example/kunci-client v0.4.0
+require kunci.example/kunci-client v0.5.0
 
 replace kunci.example/kunci-client => ../

@@ -11,8 +11,8 @@ require (
 	go.opentelemetry.io/otel/metric v1.48.0
 	go.opentelemetry.io/otel/sdk/metric v1.48.0
 	k8s.io/client-go v0.37.2
-	kunci.example/kunci-client v0.4.0
-	kunci.example/kunci-kubernetes v0.4.0
+	kunci.example/kunci-client v0.5.0
+	kunci.example/kunci-kubernetes v0.5.0
 	sigs.k8s.io/controller-runtime v0.25.3
 )
 

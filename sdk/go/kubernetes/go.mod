@@ -5,7 +5,7 @@ go 1.22.0
 // The version of client-go is old, so that this module doesn't force an upgrade on a controller.
 require (
 	k8s.io/client-go v0.30.0
-	kunci.example/kunci-client v0.4.0
+	kunci.example/kunci-client v0.5.0
 )
 
 require (

@@ -11,7 +11,7 @@ import kunci.client.LockState;
  * A worker that starts nothing new while its lock is uncertain, and stops in the middle of a step
  * when the lock is lost.
  *
- * <p>Run {@code java -cp kunci-client-0.4.0.jar CarefulWorker.java NAME LEDGER STEPS}, with the
+ * <p>Run {@code java -cp kunci-client-0.5.0.jar CarefulWorker.java NAME LEDGER STEPS}, with the
  * cluster's addresses in {@code KUNCI_ENDPOINTS}. The exit code is 3 when the lock was lost.
  */
 final class CarefulWorker {

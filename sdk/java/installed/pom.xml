@@ -20,17 +20,17 @@
     <dependency>
       <groupId>kunci</groupId>
       <artifactId>kunci-junit</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
     </dependency>
     <dependency>
       <groupId>kunci</groupId>
       <artifactId>kunci-spring-boot-starter</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
     </dependency>
     <dependency>
       <groupId>kunci</groupId>
       <artifactId>kunci-spring-integration</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
     </dependency>
     <dependency>
       <groupId>org.junit.jupiter</groupId>

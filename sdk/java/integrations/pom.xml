@@ -41,7 +41,7 @@
     <dependency>
       <groupId>kunci</groupId>
       <artifactId>kunci-spring-boot-starter</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
@@ -54,7 +54,7 @@
     <dependency>
       <groupId>kunci</groupId>
       <artifactId>kunci-junit</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
       <scope>test</scope>
     </dependency>
     <dependency>

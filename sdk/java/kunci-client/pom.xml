@@ -5,7 +5,7 @@
   <parent>
     <groupId>kunci</groupId>
     <artifactId>kunci-parent</artifactId>
-    <version>0.4.0</version>
+    <version>0.5.0</version>
   </parent>
   <artifactId>kunci-client</artifactId>
   <description>The client of kunci, a distributed lock service</description>

@@ -5,7 +5,7 @@
   <parent>
     <groupId>kunci</groupId>
     <artifactId>kunci-parent</artifactId>
-    <version>0.4.0</version>
+    <version>0.5.0</version>
   </parent>
   <artifactId>kunci-junit</artifactId>
   <description>A real kunci server for tests, and its JUnit 5 extension</description>

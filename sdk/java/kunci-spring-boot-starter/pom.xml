@@ -5,7 +5,7 @@
   <parent>
     <groupId>kunci</groupId>
     <artifactId>kunci-parent</artifactId>
-    <version>0.4.0</version>
+    <version>0.5.0</version>
   </parent>
   <artifactId>kunci-spring-boot-starter</artifactId>
   <description>A client, locks, ShedLock and a health indicator for Spring Boot 3 and 4</description>

@@ -5,7 +5,7 @@
   <parent>
     <groupId>kunci</groupId>
     <artifactId>kunci-parent</artifactId>
-    <version>0.4.0</version>
+    <version>0.5.0</version>
   </parent>
   <artifactId>kunci-spring-integration</artifactId>
   <description>A LockRegistry for Spring Integration</description>

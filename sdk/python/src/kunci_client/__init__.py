@@ -54,7 +54,7 @@ from ._sync.held import Flag, HeldLock
 from ._transferred import Transferred
 from ._watch import AsyncWatch, Watch
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 
 __all__ = [
     "AsyncClient",
