@@ -19,14 +19,11 @@ from statistics import median
 sys.dont_write_bytecode = True
 sys.path += [str(Path(__file__).resolve().parents[2] / "tests" / name) for name in ("programs/foreign/harness", "bed/python")]
 
-from drivers import ROOT, command_of  # noqa: E402
+import pages  # noqa: E402
+from drivers import command_of  # noqa: E402
 from rows import ROWS, Row, Sample, Side  # noqa: E402
 from servers import Failed, ZooKeeper, output_of  # noqa: E402
 from systems import Running, System  # noqa: E402
-
-PAGE = ROOT / "docs/performance.md"
-BEGIN, END = "<!-- cargo xtask bench wide -->", "<!-- end of wide -->"
-HEAD = "| work | compared with | measure | kunci | the other | ratio | rounds | aim |\n| --- | --- | --- |" + " ---: |" * 5
 
 
 @dataclass(frozen=True)
@@ -116,7 +113,7 @@ def parse() -> tuple[argparse.Namespace, list[Row]]:
     add("--seconds", type=float, default=0.4, help="the length of a round (%(default)s)")
     add("--rounds", type=int, default=3, help="the rounds of each side of a row (%(default)s)")
     add("--list", action="store_true", help="print the rows, and measure nothing")
-    add("--write", action="store_true", help="write the table into docs/performance.md, if no row fails")
+    add("--write", action="store_true", help="write the figures into docs/performance.md and the README, if no row fails")
     options = parser.parse_args()
 
     def has(row: Row, texts: list[str]) -> bool:
@@ -168,16 +165,15 @@ def main() -> int:
     if options.list:
         print(*rows, sep="\n")
         return 0
-    if options.write and not re.search(f"{BEGIN}.*{END}", PAGE.read_text(), re.DOTALL):
-        raise Failed(f"found no markers {BEGIN} and {END} in {PAGE}")
+    if options.write:
+        pages.check()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     results, failures = measure_all(rows, options)
     results.sort(key=lambda result: (not result.row.aim, -result.shortfall()))
-    table = "\n".join([HEAD, *map(str, results)])
+    table = "\n".join([pages.HEAD, *map(str, results)])
     print(table, *failures, sep="\n")
     if options.write and not failures:
-        before, _, rest = PAGE.read_text().partition(BEGIN)
-        PAGE.write_text(f"{before}{BEGIN}\n\n{setup(options)}\n\n{table}\n\n{END}{rest.partition(END)[2]}")
+        pages.write(setup(options), table)
     return 1 if failures else 0
 
 

@@ -37,7 +37,7 @@ use zones::Zones;
 /// How much longer than its measured time a run may take, with the start of its servers.
 const OVERTIME_MAX: Duration = Duration::from_secs(180);
 
-/// Measures kunci beside its peers, and writes the figures of docs/performance.md and the README.
+/// Measures kunci beside its peers, and writes the figures of docs/performance.md.
 ///
 /// With `--only`, `--workloads`, `--zones` or `--steady` it only prints a report, and skips a system that isn't installed.
 /// Needs etcd (Debian's `etcd-server`), `redis-server` and ZooKeeper (Debian's `zookeeper` and a Java runtime). Let nothing

@@ -1,4 +1,4 @@
-//! Chooses the figures of docs/performance.md and of the README, and writes them into these pages.
+//! Chooses the figures of docs/performance.md, and writes them into that page.
 //!
 //! Systems and workloads have the names that the printed report gives them.
 
@@ -38,9 +38,8 @@ struct Row {
     figure: fn(&Sample) -> Option<f64>,
 }
 
-/// A table, and the name of its place in a page.
+/// A table, and the name of its place in the page.
 struct Table {
-    page: &'static str,
     place: &'static str,
     columns: &'static [Column],
     rows: &'static [Row],
@@ -55,7 +54,6 @@ const fn row(head: &'static str, workload: &'static str, figure: fn(&Sample) -> 
 }
 
 const PERFORMANCE: &str = "docs/performance.md";
-const README: &str = "README.md";
 const PICTURE: &str = "docs/performance.svg";
 
 const SOURCE: Column = column("kunci, source install", "kunci (source)");
@@ -92,7 +90,6 @@ const SILENT: Row =
 const P99_512: Row = row("p99 of acquires in ms, 512 callers", "cycles-512", |run| run.p99_ms);
 
 const PEERS: Table = Table {
-    page: PERFORMANCE,
     place: "peers",
     columns: &[SOURCE, SHIPPED, ETCD, ZOOKEEPER, REDIS],
     rows: &[
@@ -112,19 +109,12 @@ const PEERS: Table = Table {
     ],
 };
 
-const TABLES: [Table; 3] = [
+const TABLES: [Table; 2] = [
     PEERS,
     Table {
-        page: PERFORMANCE,
         place: "protocols",
         columns: &[REDIS_PROTOCOL, ETCD_PROTOCOL, PRIORITY],
         rows: &[CYCLES_1, CYCLES_64, HAND_OFFS, KILLED, SILENT],
-    },
-    Table {
-        page: README,
-        place: "peers",
-        columns: &[Column { head: "kunci", ..SOURCE }, ETCD, ZOOKEEPER, REDIS],
-        rows: &[CYCLES_1, CYCLES_64, CYCLES_512, HAND_OFFS, KILLED, SILENT],
     },
 ];
 
@@ -143,22 +133,21 @@ pub(crate) fn shows(system: &str, workload: &str) -> bool {
     })
 }
 
-/// Fails if a system or a place in a page is missing, so that no run is measured in vain.
+/// Fails if a system or a place in the page is missing, so that no run is measured in vain.
 pub(crate) fn check(root: &Path, systems: &[String]) -> anyhow::Result<()> {
     for table in &TABLES {
-        with_block(root, table.page, table.place, "")?;
+        with_block(root, table.place, "")?;
         if let Some(column) =
             table.columns.iter().find(|column| !systems.iter().any(|name| name == column.system))
         {
             anyhow::bail!(
-                "{} needs {}, but there are only: {}",
-                table.page,
+                "{PERFORMANCE} needs {}, but there are only: {}",
                 column.system,
                 systems.join(", ")
             );
         }
     }
-    with_block(root, PERFORMANCE, SETUP, "").map(drop)
+    with_block(root, SETUP, "").map(drop)
 }
 
 /// Writes the tables, the picture and the text `setup` into the checkout at `root`.
@@ -167,9 +156,9 @@ pub(crate) fn write(root: &Path, setup: &str, samples: &[Sample]) -> anyhow::Res
         |file: &str, text: String| fs::write(root.join(file), text).with_context(|| format!("write {file}"));
     let tables = TABLES.iter().map(|table| markdown(table, samples)).collect::<anyhow::Result<Vec<_>>>()?;
     for (table, text) in TABLES.iter().zip(tables) {
-        save(table.page, with_block(root, table.page, table.place, &text)?)?;
+        save(PERFORMANCE, with_block(root, table.place, &text)?)?;
     }
-    save(PERFORMANCE, with_block(root, PERFORMANCE, SETUP, setup)?)?;
+    save(PERFORMANCE, with_block(root, SETUP, setup)?)?;
     save(PICTURE, picture(samples)?)
 }
 
@@ -183,11 +172,9 @@ fn cell(column: &Column, row: &Row, samples: &[Sample]) -> anyhow::Result<Result
     figures.or(reason).with_context(|| format!("{} has no figure for \"{}\"", column.system, row.head))
 }
 
-/// A table of medians. In docs/performance.md, a last column has the largest deviation of a round in each row.
+/// A table of medians. The last column has the largest deviation of a round in each row.
 fn markdown(table: &Table, samples: &[Sample]) -> anyhow::Result<String> {
-    let has_spread = table.page == PERFORMANCE;
-    let heads: Vec<_> =
-        table.columns.iter().map(|column| column.head).chain(has_spread.then_some("spread")).collect();
+    let heads: Vec<_> = table.columns.iter().map(|column| column.head).chain(["spread"]).collect();
     let mut lines = vec![
         format!("| measure | {} |", heads.join(" | ")),
         format!("| --- |{}", " ---: |".repeat(heads.len())),
@@ -201,7 +188,7 @@ fn markdown(table: &Table, samples: &[Sample]) -> anyhow::Result<String> {
         let deviation = cells.iter().flatten().map(|spread| spread.deviation_percent()).fold(0.0, f64::max);
         let texts =
             cells.iter().map(|cell| cell.map_or_else(|reason| format!("*{reason}*"), Spread::median_text));
-        let texts: Vec<_> = texts.chain(has_spread.then(|| format!("{deviation:.0} %"))).collect();
+        let texts: Vec<_> = texts.chain([format!("{deviation:.0} %")]).collect();
         lines.push(format!("| {} | {} |", row.head, texts.join(" | ")));
     }
     Ok(lines.join("\n"))
@@ -218,12 +205,13 @@ fn picture(samples: &[Sample]) -> anyhow::Result<String> {
     Ok(chart::draw(&charts))
 }
 
-/// Reads a page, and returns it with `block` between the two comments that mark `place`.
-fn with_block(root: &Path, page: &str, place: &str, block: &str) -> anyhow::Result<String> {
+/// Reads the page, and returns it with `block` between the two comments that mark `place`.
+fn with_block(root: &Path, place: &str, block: &str) -> anyhow::Result<String> {
     let (begin, end) =
         (format!("<!-- cargo xtask bench peers: {place} -->"), format!("<!-- end of {place} -->"));
-    let text = fs::read_to_string(root.join(page)).with_context(|| format!("read {page}"))?;
-    let (before, rest) = text.split_once(&begin).with_context(|| format!("{page} lacks the line {begin}"))?;
-    let (_, after) = rest.split_once(&end).with_context(|| format!("{page} lacks the line {end}"))?;
+    let text = fs::read_to_string(root.join(PERFORMANCE)).with_context(|| format!("read {PERFORMANCE}"))?;
+    let (before, rest) =
+        text.split_once(&begin).with_context(|| format!("{PERFORMANCE} lacks the line {begin}"))?;
+    let (_, after) = rest.split_once(&end).with_context(|| format!("{PERFORMANCE} lacks the line {end}"))?;
     Ok(format!("{before}{begin}\n\n{block}\n\n{end}{after}"))
 }
