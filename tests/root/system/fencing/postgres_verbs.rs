@@ -101,7 +101,7 @@ fn check_finds_a_token_that_the_cluster_has_not_given_out() {
     let (code, said, _) = check();
     assert_eq!(code, Some(1));
     assert!(
-        said.contains("kunci cluster form --admin-token-file FILE --token-floor 2000000000000000"),
+        said.contains("kunci cluster form --admin-token-file FILE --token-floor 2001099511627776"),
         "{said}"
     );
 }

@@ -11,6 +11,10 @@ use crate::exit::Failure;
 use clap::Args;
 use std::time::Duration;
 
+/// How far the advised token floor is above the fence's token. A holder of the other cluster may have a larger token, which the
+/// fence hasn't seen.
+const UNSEEN_TOKENS: u64 = 1 << 40;
+
 /// The cluster that grants the tokens of a fence.
 #[derive(Debug, Args)]
 pub(super) struct ComparedCluster {
@@ -55,11 +59,12 @@ impl ClusterRevision {
     /// The error message if the fence's token `kept` is above this revision, so that this cluster can't have granted it.
     fn fault(self, kept: u64) -> Option<String> {
         let Self(revision) = self;
+        let floor = kept.saturating_add(UNSEEN_TOKENS);
         (kept > revision).then(|| {
             format!(
                 "token {kept} is kept, and the cluster has given out none above {revision}: the fence remembers another \
-                 cluster, and refuses this one's holders; run `kunci token-floor {kept}`, form this one anew with \
-                 `kunci cluster form --admin-token-file FILE --token-floor {kept}`, or let the fence forget \
+                 cluster, and refuses this one's holders; run `kunci token-floor {floor}`, form this one anew with \
+                 `kunci cluster form --admin-token-file FILE --token-floor {floor}`, or let the fence forget \
                  (docs/fencing.md#a-cluster-that-was-formed-anew)"
             )
         })
@@ -73,6 +78,12 @@ mod tests {
     #[test]
     fn a_token_that_the_cluster_has_not_given_out_is_of_another_one() {
         assert_eq!(ClusterRevision(7).fault(7), None);
-        assert!(ClusterRevision(7).fault(8).unwrap().contains("--token-floor 8"));
+        assert!(ClusterRevision(7).fault(8).unwrap().starts_with("token 8 is kept"));
+    }
+
+    #[test]
+    fn the_advised_floor_is_above_tokens_that_the_fence_has_not_seen() {
+        let advice = ClusterRevision(7).fault(8).unwrap();
+        assert!(advice.contains("`kunci token-floor 1099511627784`"), "{advice}");
     }
 }
