@@ -24,6 +24,13 @@ use std::path::{Path, PathBuf};
 
 const DATA_DEFAULT: &str = "./kunci-data";
 
+/// The arguments of a search, which `--held` doesn't take. `--at` names them too, because clap doesn't ask for a required argument
+/// that conflicts with a given one.
+const SEARCH_ARGS: [&str; 12] = [
+    "resource", "prefix", "owner", "caller", "address", "kind", "token", "session", "from", "to", "last",
+    "follow",
+];
+
 /// `kunci audit`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -82,13 +89,10 @@ pub(crate) struct AuditArgs {
     #[arg(long, conflicts_with = "to")]
     follow: bool,
     /// Print who held this resource at the time of --at.
-    #[arg(
-        long, value_name = "RESOURCE", allow_hyphen_values = true,
-        conflicts_with_all = ["resource", "prefix", "owner", "caller", "address", "kind", "token", "session", "from", "to", "last", "follow"]
-    )]
+    #[arg(long, value_name = "RESOURCE", allow_hyphen_values = true, conflicts_with_all = SEARCH_ARGS)]
     held: Option<String>,
     /// The time for --held, which can't be in the future. Default: now.
-    #[arg(long, value_name = "TIME", value_parser = past_time, requires = "held")]
+    #[arg(long, value_name = "TIME", value_parser = past_time, requires = "held", conflicts_with_all = SEARCH_ARGS)]
     at: Option<u64>,
     /// Print the records as JSON, one a line.
     #[arg(long)]

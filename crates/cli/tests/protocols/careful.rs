@@ -101,6 +101,7 @@ fn a_fault_in_an_argument_is_said_before_anybody_is_asked() {
         ("status ''", "a value is required for '<RESOURCE>'"),
         ("audit --kind nonsense", "nonsense"),
         ("audit --held r --at 2999-01-01T00:00", "in the future"),
+        ("audit r --at 2020-01-01T00:00", "cannot be used with"),
         ("renew r", "KUNCI_LEASE_ID"),
         ("acquire r --endpoints ,", "found no address"),
     ];

@@ -43,6 +43,8 @@ pub enum Doubt {
     Gap(Box<AuditRecord>),
     /// Keys of etcd or ZooKeeper clients queued for the resource, and no record says when a key's turn came.
     QueuedKeys,
+    /// The last lease was forced, and its holder had until after that time to let go.
+    Forced,
 }
 
 /// The records of one lease.
@@ -132,6 +134,9 @@ impl HolderSearch {
         let is_by_key = by_lease.grant.is_none() && (by_key.grant.is_some() || by_lease.end.is_none());
         // The keys behind the oldest one usually wait.
         let found = if is_by_key { HeldAt { others: Vec::new(), ..by_key } } else { by_lease };
+        let may_work =
+            found.grant.is_none() && found.end.as_ref().is_some_and(|end| awaits_holder(end, at_ms));
+        doubts.extend(may_work.then_some(Doubt::Forced));
         HeldAt { doubts, newest, revision, ..found }
     }
 }
@@ -188,6 +193,13 @@ impl HeldAt {
 /// Whether the record shows that no other lease was current: its lease is exclusive, or the first of overlapping leases.
 fn is_alone(record: &AuditRecord) -> bool {
     record.mode.is_none() || record.fence_epoch == record.fencing_token
+}
+
+/// Whether this end of a lease is a forced release whose time for the holder hadn't passed by `at_ms`.
+fn awaits_holder(end: &AuditRecord, at_ms: u64) -> bool {
+    let until_ms =
+        ms_of(&end.wall_time).zip(end.closed_ms).map(|(ms, closed_ms)| ms.saturating_add(closed_ms));
+    end.kind == AuditKind::Forced.as_str() && until_ms.is_some_and(|until_ms| at_ms < until_ms)
 }
 
 /// Applies a record if it begins or ends a lease, and returns whether it does.
@@ -288,6 +300,16 @@ mod tests {
             assert_eq!(found.grant.and_then(|grant| grant.fencing_token), token, "{at}");
             assert_eq!(found.doubts, Vec::from_iter(token.map(|_| Doubt::QueuedKeys)), "{at}");
         }
+    }
+
+    #[test]
+    fn a_forced_holder_may_work_until_its_time_to_let_go_is_over() {
+        let story = r#"log 00 ,"nodeId":1
+            granted 05 ,"resource":"r","fencingToken":7
+            forced 10 ,"resource":"r","fencingToken":7,"closedMs":120000"#;
+        assert_eq!(held(story, "09").doubts, []);
+        assert_eq!(held(story, "11").doubts, [Doubt::Forced]);
+        assert_eq!(held(story, "12").doubts, []);
     }
 
     #[test]

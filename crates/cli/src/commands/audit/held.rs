@@ -98,6 +98,7 @@ fn doubt(doubt: &Doubt) -> DoubtJson<'_> {
         Doubt::OlderAreGone => DoubtJson { gap: None, why: "older files of the audit log are gone" },
         Doubt::Gap(gap) => DoubtJson { gap: Some(gap), why: "a gap" },
         Doubt::QueuedKeys => DoubtJson { gap: None, why: "keys of etcd or ZooKeeper clients queued for it" },
+        Doubt::Forced => DoubtJson { gap: None, why: "a forced holder may still have worked" },
     }
 }
 
@@ -125,6 +126,7 @@ fn text(resource: &str, found: &HeldAt) -> String {
             Doubt::OlderAreGone => {
                 "  doubtful: the older files of this audit log are gone, and the newer ones say nothing about it".to_owned()
             }
+            Doubt::Forced => "  doubtful: the lease was forced, but its holder may still have worked".to_owned(),
             Doubt::Gap(gap) => format!("  doubtful: {}", show::text(gap)),
             Doubt::QueuedKeys => {
                 "  doubtful: etcd or ZooKeeper clients queued for it with keys, and the log doesn't say when a key's turn came"
