@@ -39,10 +39,7 @@ fn check_finds_a_token_that_the_cluster_has_not_given_out() {
 
     let (code, said, _) = check();
     assert_eq!(code, 1);
-    assert!(
-        said.contains("kunci cluster form --admin-token-file FILE --token-floor 2001099511627776"),
-        "{said}"
-    );
+    assert!(said.contains("kunci token-floor 2001099511627776"), "{said}");
 }
 
 fn codes(report: &Value) -> Vec<&str> {

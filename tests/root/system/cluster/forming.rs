@@ -34,6 +34,8 @@ fn form_waits_for_every_node_and_can_be_repeated_from_any_point() {
     assert_eq!((voters(&nodes.status(1)), &nodes.status(0)["nodeId"]), (vec![1, 2, 3], &3.into()));
     assert_eq!(until_some("a lock is read", || holder(nodes.address(0), "kept")), ("a".to_owned(), token));
     assert!(token > 2_000_000_000_000_000);
+    let higher = format!("cluster form --open --token-floor 2100000000000000 {}", endpoints(&nodes, &[1, 2]));
+    has(&refused(1, &higher), "`kunci token-floor 2100000000000000`");
     assert_eq!(nodes.done_at(0, "ready"), "ready\n");
     refused(2, &format!("ready --endpoints {}", nodes.endpoints()));
     refused(69, &format!("live --endpoints {NOBODY}"));

@@ -48,8 +48,7 @@ fn new_nodes_get_a_cluster_as_they_advise() {
     site.nodes.clear();
     lose_data(&mut site, "db1");
     start_empty(&mut site, "db1");
-    let floor = format!("{form} --token-floor 2000000000000000 --endpoints db1:7400");
-    site.follow(&messages("cli/src/commands/fence/cluster.rs"), &floor);
+    site.done(&format!("{form} --token-floor 2000000000000000 --endpoints db1:7400"));
     assert!(site.json("kunci acquire a")["fencingToken"].as_u64().unwrap() > 2_000_000_000_000_000);
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct WantedCluster<'a> {
     pub(crate) nodes: Target,
     /// The file of its first access token; without one, access control is off.
     pub(crate) admin_token_file: Option<&'a Path>,
-    /// If the cluster is formed now, all its fencing tokens are larger than this.
+    /// Its next fencing token is larger than this. A cluster that exists already is only checked.
     pub(crate) token_floor: Option<u64>,
     /// How long a call is retried while no node or no quorum answers.
     pub(crate) retry_timeout: Duration,
@@ -81,6 +81,9 @@ impl WantedCluster<'_> {
             }
         } else {
             self.make_voters(&calls, &nodes, output).await?;
+        }
+        if let Some(floor) = self.token_floor {
+            check_floor(&calls, floor).await?;
         }
         Ok(calls.cluster().status().await?)
     }
@@ -172,6 +175,20 @@ fn check_one_mode(nodes: &[NamedNode<'_>]) -> Result<(), Failure> {
     let text = format!(
         "the node at {} has --replication {}, and the one at {} has {}; start all with the same",
         one.address, one.status.agreement, other.address, other.status.agreement
+    );
+    Err(Failure::new(Exit::Refused, text))
+}
+
+/// Fails if the cluster was formed earlier, without this floor.
+async fn check_floor(member: &Calls, floor: u64) -> Result<(), Failure> {
+    // The status has the revision of the node that was asked, which may lag. The policy has the leader's.
+    let revision = member.cluster().policy().await?.revision;
+    if revision >= floor {
+        return Ok(());
+    }
+    let text = format!(
+        "the cluster was formed already, and its tokens are at {revision}, expected at least {floor}; to raise them, run \
+         `kunci token-floor {floor}`"
     );
     Err(Failure::new(Exit::Refused, text))
 }

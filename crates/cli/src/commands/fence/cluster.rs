@@ -63,8 +63,7 @@ impl ClusterRevision {
         (kept > revision).then(|| {
             format!(
                 "token {kept} is kept, and the cluster has given out none above {revision}: the fence remembers another \
-                 cluster, and refuses this one's holders; run `kunci token-floor {floor}`, form this one anew with \
-                 `kunci cluster form --admin-token-file FILE --token-floor {floor}`, or let the fence forget \
+                 cluster, and refuses this one's holders; run `kunci token-floor {floor}`, or let the fence forget \
                  (docs/fencing.md#a-cluster-that-was-formed-anew)"
             )
         })
