@@ -66,7 +66,11 @@ impl LockTable {
             self.store.records().jobs_from(from).map(|job| &job.name).peekable(),
         );
         core::iter::from_fn(move || {
-            let next = in_use.peek().into_iter().chain(jobs.peek()).min().copied()?;
+            // With `chain` and `min`, LLVM 22 crashes in the shipped build: the branch weights of a switch no longer fit its cases.
+            let next = *match (in_use.peek(), jobs.peek()) {
+                (Some(one), Some(other)) => one.min(other),
+                (one, other) => one.or(other)?,
+            };
             in_use.next_if_eq(&next);
             jobs.next_if_eq(&next);
             Some(next)
