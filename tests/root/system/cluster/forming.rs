@@ -36,6 +36,8 @@ fn form_waits_for_every_node_and_can_be_repeated_from_any_point() {
     assert!(token > 2_000_000_000_000_000);
     let higher = format!("cluster form --open --token-floor 2100000000000000 {}", endpoints(&nodes, &[1, 2]));
     has(&refused(1, &higher), "`kunci token-floor 2100000000000000`");
+    let secured = format!("cluster form --admin-token-file no.token {}", endpoints(&nodes, &[1, 2]));
+    has(&refused(1, &secured), "requires no authentication");
     assert_eq!(nodes.done_at(0, "ready"), "ready\n");
     refused(2, &format!("ready --endpoints {}", nodes.endpoints()));
     refused(69, &format!("live --endpoints {NOBODY}"));

@@ -85,6 +85,9 @@ impl WantedCluster<'_> {
         if let Some(floor) = self.token_floor {
             check_floor(&calls, floor).await?;
         }
+        if let Some(file) = self.admin_token_file {
+            check_admin_token(&calls, file).await?;
+        }
         Ok(calls.cluster().status().await?)
     }
 
@@ -189,6 +192,19 @@ async fn check_floor(member: &Calls, floor: u64) -> Result<(), Failure> {
     let text = format!(
         "the cluster was formed already, and its tokens are at {revision}, expected at least {floor}; to raise them, run \
          `kunci token-floor {floor}`"
+    );
+    Err(Failure::new(Exit::Refused, text))
+}
+
+/// Fails if the cluster was formed earlier, and serves everybody without knowing this token.
+async fn check_admin_token(member: &Calls, file: &Path) -> Result<(), Failure> {
+    if member.who_am_i().await?.caller.is_some() {
+        return Ok(());
+    }
+    let text = format!(
+        "the cluster was formed already, requires no authentication, and has no token from {}; to secure it, follow \
+         docs/security.md#require-access-in-an-open-cluster",
+        file.display()
     );
     Err(Failure::new(Exit::Refused, text))
 }
