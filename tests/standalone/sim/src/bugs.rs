@@ -101,6 +101,7 @@ pub(crate) async fn provoke(sim: Simulation) {
         "vote_not_durable" => replica::interrupt_an_election(&sim).await,
         "ping_without_quorum" => isolate_followers(&sim).await,
         "forwarder_without_quorum" => isolate_leaders_with_a_follower(&sim).await,
+        "local_read_goes_back" => slow_leaders_connections(&sim).await,
         _ => {}
     }
 }
@@ -147,6 +148,17 @@ async fn isolate_leaders_with_a_follower(sim: &Simulation) {
         routes.iter().copied().for_each(|(from, to)| sim.network().cut(from, to));
         sleep(Duration::from_millis(1_500)).await;
         routes.iter().copied().for_each(|(from, to)| sim.network().mend(from, to));
+    }
+}
+
+/// Gives the leader's connections different delays, so that a follower gets the reply to a write before that write's entry.
+async fn slow_leaders_connections(sim: &Simulation) {
+    let mut random = sim.random("slow connections");
+    while !sim.is_calm() {
+        sleep(Duration::from_millis(100)).await;
+        if let Some((leader, ..)) = sim.leader() {
+            sim.network().slow_one(&leader, Duration::from_millis(random.between(0, 100)), &mut random);
+        }
     }
 }
 

@@ -177,7 +177,12 @@ impl Simulation {
                 sleep(AGAIN_AFTER).await;
                 None
             }
-            Ok(Err(_)) | Err(_) => None,
+            // A node that has stopped fails at once. Without a pause, a caller that asks again would keep time from passing.
+            Ok(Err(_)) => {
+                sleep(AGAIN_AFTER).await;
+                None
+            }
+            Err(_) => None,
         }
     }
 }
