@@ -85,11 +85,13 @@ fn a_rebuilt_cluster_has_a_new_id_and_refuses_old_leases_and_nodes() {
     // The old cluster's log order doesn't apply to the new one.
     scene.history = History::default();
     scene.testbed.nodes().for_each(Node::kill);
-    scene.testbed.node(3).start();
     [1, 2].into_iter().for_each(|number| scene.testbed.restart_empty(number));
-    scene.testbed.node(3).wait_answering();
     scene.testbed.found(1, &json!({ "tokenFloor": FLOOR }));
     assert_ne!(get(1, "/cluster")["clusterId"], before["clusterId"]);
+    // A lone node would end when the old node calls it.
+    scene.testbed.add(1, 2);
+    scene.testbed.node(3).start();
+    scene.testbed.node(3).wait_answering();
 
     // Repeats a call while it gets the retriable status 503.
     let post = |node, path, body| {
@@ -98,7 +100,6 @@ fn a_rebuilt_cluster_has_a_new_id_and_refuses_old_leases_and_nodes() {
     };
     let (status, answer) = post(1, "/cluster/add", json!({ "peer": scene.testbed.node(3).peer() }));
     assert_eq!((status, &answer["code"]), (409, &json!("other_cluster")), "{answer}");
-    scene.testbed.add(1, 2);
 
     let (_, renewed) = post(2, "/locks/old%2Fr/renew", json!({ "leaseId": mine.lease }));
     assert!(renewed["code"] == "not_holder" && renewed["reason"] == "unknown_lease", "{renewed}");

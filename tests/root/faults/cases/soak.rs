@@ -72,9 +72,10 @@ fn a_thousand_clients_outlive_every_node_and_leave_nothing_behind() {
 #[ignore = "long"]
 fn two_who_believe_in_one_lock_are_found() {
     let mut testbed = Testbed::prepare(2);
-    for number in 1..=2 {
+    // The floor puts the first cluster's token above the second one's.
+    for (number, request) in [(1, json!({ "tokenFloor": 2_000_000_000_000_000_u64 })), (2, json!({}))] {
         testbed.node(number).start();
-        testbed.found(number, &json!({}));
+        testbed.found(number, &request);
     }
     let violations = block_on(async {
         let (beliefs, mut held) = (Beliefs::default(), Vec::new());

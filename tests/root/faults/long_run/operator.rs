@@ -208,6 +208,6 @@ fn lose_and_restore(experiment: &mut Experiment, cell: CellName, home_of_mixed: 
     experiment.kunci(survivor, &format!("cells join {cell} {endpoints} --replace"));
     // The slots that moved in after the backup are closed.
     experiment.wait(LONGEST_LEASE);
-    experiment.kunci(cell, "open soak/ --prefix");
+    experiment.kunci(cell, &format!("open soak/ --prefix --cell {cell}"));
     experiment.deployment.count("operation backup and restore");
 }
