@@ -43,7 +43,13 @@ pub(crate) async fn serve(node: &Arc<dyn ProtocolNode>, stream: BoxedStream, pee
     let calls = ConnectionCalls { ended: CancellationToken::new(), running: TaskTracker::new() };
     let _guard = calls.ended.clone().drop_guard();
     let was_used = Arc::new(AtomicBool::new(false));
-    let service = GrpcService { node: node.clone(), peer: peer.clone(), was_used: was_used.clone() };
+    let first_call = CancellationToken::new();
+    let service = GrpcService {
+        node: node.clone(),
+        peer: peer.clone(),
+        was_used: was_used.clone(),
+        first_call: first_call.clone(),
+    };
     let connection = Builder::new(calls.clone())
         .timer(TokioTimer::new())
         .keep_alive_interval(PING_AFTER)
@@ -65,11 +71,18 @@ pub(crate) async fn serve(node: &Arc<dyn ProtocolNode>, stream: BoxedStream, pee
             kunci_process::sleep(IDLE_LOOK_EVERY.max(ttl)).await;
         }
     };
+    let stale = async {
+        OptionFuture::from(peer.client.input.as_ref().map(InputWatch::stale)).await?;
+        // If GOAWAY comes together with the settings, gRPC's C core retries its call on this connection in a tight loop, and
+        // allocates until the call's deadline. Its first call shows that it is past that point.
+        first_call.cancelled().await;
+        Some(())
+    };
     let served = async {
         tokio::select! {
             biased;
             served = connection.as_mut() => return served,
-            Some(()) = OptionFuture::from(peer.client.input.as_ref().map(InputWatch::stale)) => {}
+            Some(()) = stale => {}
         }
         // Its writes would be late. After GOAWAY the client sends new calls over a new connection, and those that run go on.
         connection.as_mut().graceful_shutdown();
@@ -101,6 +114,8 @@ struct GrpcService {
     node: Arc<dyn ProtocolNode>,
     peer: Arc<EtcdPeer>,
     was_used: Arc<AtomicBool>,
+    /// Cancelled when the first call has come.
+    first_call: CancellationToken,
 }
 
 impl Service<Request<Incoming>> for GrpcService {
@@ -109,7 +124,9 @@ impl Service<Request<Incoming>> for GrpcService {
     type Future = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 
     fn call(&self, request: Request<Incoming>) -> Self::Future {
-        self.was_used.store(true, Ordering::Relaxed);
+        if !self.was_used.swap(true, Ordering::Relaxed) {
+            self.first_call.cancel();
+        }
         let call = EtcdCall::new(self.node.clone(), self.peer.clone(), &request);
         grpc::serve(call, request.map(Body::new)).map(Ok).boxed()
     }

@@ -83,6 +83,20 @@ async fn a_write_that_tcp_delivers_after_a_stall_has_no_effect() {
     assert_eq!(node.redis().await.say("GET x").await, "a");
 }
 
+/// gRPC's C core spins if it gets GOAWAY before it has sent a call.
+#[virtual_time::test]
+async fn an_etcd_connection_from_a_stall_is_ended_only_after_its_first_call() {
+    let node = WholeNode::start().await;
+    let stream = send_unaccepted(&node, "");
+    advance(OVER_THE_BOUND).await;
+    let mut etcd = GrpcClient::on(stream).await;
+    until_writes_pass(&node).await;
+    sleep(Duration::from_millis(100)).await;
+
+    assert!(etcd.grant().await.is_some(), "the first call gets a status");
+    until("the connection is closed", async || etcd.grant().await.is_none()).await;
+}
+
 #[virtual_time::test]
 async fn idle_redis_connections_are_closed_after_a_stall_unless_their_clients_would_lose_something() {
     let node = WholeNode::start().await;
