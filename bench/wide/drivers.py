@@ -59,7 +59,7 @@ def java(room: Room) -> list[str]:
 
 
 def rust(room: Room) -> list[str]:
-    # With kunci-cli among the packages, the dependencies have the features of the source install, and aren't compiled again.
+    # With kunci-cli among the packages, most dependencies have the features of the source install, and aren't compiled again.
     packages = ["--package=kunci-bench", "--package=kunci-cli"]
     room.download(["cargo", "build", "--locked", "--release", *packages, "--example=wide-driver"], cwd=ROOT)
     return [str(ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release/examples/wide-driver")]
