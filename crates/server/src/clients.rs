@@ -6,7 +6,7 @@ mod secured;
 use crate::foreign::ForeignServers;
 use crate::http::HttpServer;
 use crate::native::NativeServer;
-use crate::net::streams::{ClientStream, refuse};
+use crate::net::streams::ClientStream;
 use crate::net::tcp::{AcceptedStream, Accepting};
 use crate::net::unserved::{self, Unserved};
 use crate::protocols::{ClientProtocol, EnabledProtocols, ProtocolSettings};
@@ -183,13 +183,13 @@ impl<S: ClientStream> Dispatcher<S> {
             }
             (Protocol::Http | Protocol::Native | Protocol::Redis | Protocol::Http2, Some(_)) => {
                 self.note_refused(protocol, &stream, WITHOUT_TLS);
-                refuse(&unserved::without_tls(protocol), &stream).await;
+                unserved::without_tls(protocol).send(&stream).await;
                 Ok(None)
             }
             (Protocol::Unknown, Some(_)) if stream.is_of_zookeeper() => {
                 let text = "this node speaks TLS with its clients: set zookeeper.client.secure=true, or use_ssl in kazoo";
                 self.note_refused(protocol, &stream, WITHOUT_TLS);
-                refuse(&unserved::in_zookeeper(&self.failed_handshakes, text), &stream).await;
+                unserved::in_zookeeper(&self.failed_handshakes, text).send(&stream).await;
                 Ok(None)
             }
             _ => Ok(Some((protocol, stream))),
@@ -250,7 +250,7 @@ impl<S: ClientStream> Dispatcher<S> {
                     _ => "its first bytes belong to no protocol that the node knows",
                 };
                 self.note_refused(protocol, &stream, why);
-                return refuse(&unserved::unknown(), &stream).await;
+                return unserved::unknown().send(&stream).await;
             }
         };
         if let Some(closed) = needed.filter(|needed| !self.open.has(*needed)) {
@@ -261,7 +261,7 @@ impl<S: ClientStream> Dispatcher<S> {
                 }
                 _ => unserved::of(protocol, Unserved::Closed, &closed.closed()),
             };
-            return refuse(&words, &stream).await;
+            return words.send(&stream).await;
         }
         // A server that has ended takes no connection; this one is then closed.
         drop(server.send(stream).await);

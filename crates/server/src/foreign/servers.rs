@@ -9,7 +9,7 @@ use super::watchers::KeyWatchers;
 use crate::metrics::{ForeignMeasures, ProtocolMeasures};
 use crate::net::accept::AcceptLoop;
 use crate::net::streams::{ClientStream, close};
-use crate::net::unserved::{self, Unserved};
+use crate::net::unserved::{self, LastWords, Unserved};
 use crate::protocols::{ClientProtocol, ProtocolSettings};
 use crate::routing::KeyRoute;
 use futures::future::BoxFuture;
@@ -172,7 +172,7 @@ impl<D> ForeignServer<D> {
         serve: fn(&D, BoxedStream, ProtocolClient, CancellationToken) -> BoxFuture<'static, ()>,
         accounts: &Arc<Accounts>,
         stop: &CancellationToken,
-        words: &(dyn Fn(Unserved, &str) -> Vec<u8> + Sync),
+        words: &(dyn Fn(Unserved, &str) -> LastWords + Sync),
     ) {
         let accepting = AcceptLoop {
             name: ClientProtocol::from(self.system).as_str(),
