@@ -14,6 +14,10 @@ impl Revision {
     /// The largest number that an operator may make a cluster's tokens begin above: 2^52. The revisions above it last for
     /// 140 years at a million a second.
     pub const FLOOR_MAX: Self = Self(1 << 52);
+    /// How far a floor is put above the last known revision of a lost cluster, which may have gone on: 2^40, or twelve days
+    /// at a million a second.
+    #[doc(hidden)]
+    pub const MARGIN: u64 = 1 << 40;
 
     /// Wraps a revision; `None` above [`Revision::MAX`].
     pub const fn new(number: u64) -> Option<Self> {

@@ -12,8 +12,6 @@ use kunci_types::{Revision, WallTime};
 
 /// More events than a cluster can have in a millisecond, and the revisions by which the clock advances in that time.
 const REVISIONS_PER_MS: u64 = 1_000;
-/// How far a restore goes beyond what its backup allows for, if the clock isn't known to be beyond that.
-const MARGIN: u64 = 1 << 40;
 /// A cluster that has just begun at the clock may be this far ahead of it: one second.
 const AHEAD_AT_FIRST_MAX: u64 = 1_000 * REVISIONS_PER_MS;
 
@@ -71,8 +69,9 @@ impl LockTable {
     pub fn revision_after_restore(&self, inputs: RestoreInputs) -> Result<Revision, RestoreDoubt> {
         let now_ms = inputs.now.map_or(0, WallTime::as_ms);
         // A backup of unknown age is allowed as many revisions as the margin has.
-        let saved_ms =
-            inputs.saved_at.map_or(now_ms.saturating_sub(MARGIN / REVISIONS_PER_MS), WallTime::as_ms);
+        let saved_ms = inputs
+            .saved_at
+            .map_or(now_ms.saturating_sub(Revision::MARGIN / REVISIONS_PER_MS), WallTime::as_ms);
         let (revision, age_ms) =
             (self.revision().get().max(inputs.revision_seen), now_ms.saturating_sub(saved_ms));
         let is_ahead =
@@ -85,11 +84,12 @@ impl LockTable {
         let doubt = if now_ms < saved_ms {
             Some(RestoreDoubt::ClockBehind { ms: saved_ms - now_ms })
         } else if is_ahead && inputs.kind != RestoredKind::Priority {
-            Some(RestoreDoubt::AheadOfClock { floor: reached.saturating_add(MARGIN) })
+            Some(RestoreDoubt::AheadOfClock { floor: reached.saturating_add(Revision::MARGIN) })
         } else {
             None
         };
-        let margin = if doubt.is_some() || inputs.kind == RestoredKind::Priority { MARGIN } else { 0 };
+        let margin =
+            if doubt.is_some() || inputs.kind == RestoredKind::Priority { Revision::MARGIN } else { 0 };
         let found =
             reached.saturating_add(margin).max(clock).max(inputs.token_floor.map_or(0, Revision::get));
         let revision = Revision::new(found).filter(|found| *found <= Revision::FLOOR_MAX);
@@ -146,13 +146,14 @@ mod tests {
             assert_eq!(after(before_1970), Err(RestoreDoubt::ClockBehind { ms: SAVED_MS }));
         }
         let token_floor = Revision::new(7);
-        assert_eq!(after(RestoreInputs { token_floor, now: None, ..early }), Ok(5 + MARGIN));
+        assert_eq!(after(RestoreInputs { token_floor, now: None, ..early }), Ok(5 + Revision::MARGIN));
     }
 
     #[test]
     fn a_backup_ahead_of_the_clock_needs_a_floor_also_after_the_clock_has_passed_its_revision() {
         let (revision, now_ms) = (SAVED_MS * 1_000 + AHEAD_AT_FIRST_MAX + 1, SAVED_MS + DAY_MS);
-        let (ahead, floor) = (inputs(revision, SAVED_MS, now_ms), revision + DAY_MS * 1_000 + MARGIN);
+        let (ahead, floor) =
+            (inputs(revision, SAVED_MS, now_ms), revision + DAY_MS * 1_000 + Revision::MARGIN);
 
         assert_eq!(after(ahead), Err(RestoreDoubt::AheadOfClock { floor }));
         assert_eq!(after(RestoreInputs { kind: RestoredKind::Cell, ..ahead }), after(ahead));
@@ -169,14 +170,17 @@ mod tests {
     #[test]
     fn a_priority_cluster_keeps_a_margin_to_its_backup() {
         let (near, kind) = (SAVED_MS * 1_000 - 1, RestoredKind::Priority);
-        assert_eq!(after(RestoreInputs { kind, ..inputs(near, SAVED_MS, SAVED_MS) }), Ok(near + MARGIN));
+        assert_eq!(
+            after(RestoreInputs { kind, ..inputs(near, SAVED_MS, SAVED_MS) }),
+            Ok(near + Revision::MARGIN)
+        );
         assert_eq!(after(RestoreInputs { kind, ..inputs(5, SAVED_MS, SAVED_MS) }), Ok(near + 1));
     }
 
     #[test]
     fn no_restore_begins_above_the_largest_floor() {
         assert_eq!(after(inputs(5, SAVED_MS, u64::MAX)), Err(RestoreDoubt::TooHigh { found: u64::MAX }));
-        let found = (1 << 52) + MARGIN;
+        let found = (1 << 52) + Revision::MARGIN;
         assert_eq!(after(inputs(1 << 52, SAVED_MS, SAVED_MS)), Err(RestoreDoubt::TooHigh { found }));
     }
 }

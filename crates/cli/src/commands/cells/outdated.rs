@@ -4,9 +4,7 @@ use crate::cluster::federation;
 use crate::exit::{Exit, Failure};
 use kunci_api::wire::{CellsBody, ClusterBody, ModeBody};
 use kunci_client::unstable::wire::Calls;
-
-/// How many revisions the lost cluster may have used since it took its place.
-const REVISIONS_AHEAD: u64 = 1 << 40;
+use kunci_types::Revision;
 
 /// One sentence for each thing that the cluster at `restored` would set back as the cell `name`. `known` asks the federation.
 pub(super) async fn setbacks(name: &str, known: &Calls, restored: &Calls) -> Result<Vec<String>, Failure> {
@@ -26,7 +24,7 @@ pub(super) async fn setbacks(name: &str, known: &Calls, restored: &Calls) -> Res
             "the lost {name} took its place at revision {since}, and the restored cluster is only at {}, so its counters may repeat \
              numbers: restore the newest backup, or this one again with --token-floor {}",
             status.revision,
-            since.saturating_add(REVISIONS_AHEAD)
+            since.saturating_add(Revision::MARGIN)
         ));
     }
     if lost.number == 0

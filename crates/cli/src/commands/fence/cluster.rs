@@ -9,11 +9,9 @@ use crate::cluster::target::SecurityArgs;
 use crate::cluster::target::Target;
 use crate::exit::Failure;
 use clap::Args;
+use kunci_api::wire::TOKEN_FLOOR_MAX;
+use kunci_types::Revision;
 use std::time::Duration;
-
-/// How far the advised token floor is above the fence's token. A holder of the other cluster may have a larger token, which the
-/// fence hasn't seen.
-const UNSEEN_TOKENS: u64 = 1 << 40;
 
 /// The cluster that grants the tokens of a fence.
 #[derive(Debug, Args)]
@@ -59,11 +57,17 @@ impl ClusterRevision {
     /// The error message if the fence's token `kept` is above this revision, so that this cluster can't have granted it.
     fn fault(self, kept: u64) -> Option<String> {
         let Self(revision) = self;
-        let floor = kept.saturating_add(UNSEEN_TOKENS);
+        // A holder of the other cluster may have a larger token, which the fence hasn't seen.
+        let floor = kept.saturating_add(Revision::MARGIN);
+        let raise = if floor <= TOKEN_FLOOR_MAX {
+            format!("run `kunci token-floor {floor}`, or ")
+        } else {
+            String::new()
+        };
         (kept > revision).then(|| {
             format!(
                 "token {kept} is kept, and the cluster has given out none above {revision}: the fence remembers another \
-                 cluster, and refuses this one's holders; run `kunci token-floor {floor}`, or let the fence forget \
+                 cluster, and refuses this one's holders; {raise}let the fence forget \
                  (docs/fencing.md#a-cluster-that-was-formed-anew)"
             )
         })
@@ -84,5 +88,11 @@ mod tests {
     fn the_advised_floor_is_above_tokens_that_the_fence_has_not_seen() {
         let advice = ClusterRevision(7).fault(8).unwrap();
         assert!(advice.contains("`kunci token-floor 1099511627784`"), "{advice}");
+    }
+
+    #[test]
+    fn no_floor_is_advised_that_a_cluster_would_refuse() {
+        let advice = ClusterRevision(7).fault(TOKEN_FLOOR_MAX).unwrap();
+        assert!(advice.contains("holders; let the fence forget"), "{advice}");
     }
 }
