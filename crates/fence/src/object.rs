@@ -24,6 +24,7 @@ use object_store::{
     Attributes, Error, GetOptions, GetResult, ObjectStore, PutMode, PutOptions, PutPayload, PutResult,
     UpdateVersion,
 };
+use probe::Conditions;
 use std::sync::Arc;
 
 /// The largest value, in bytes. Write larger data to a separate object once, and store that object's name here.
@@ -125,6 +126,7 @@ pub struct FencedObject {
     store: Arc<dyn ObjectStore>,
     path: Path,
     resource: ResourceName,
+    conditions: Arc<Conditions>,
 }
 
 /// The state of the object when a write read it.
@@ -141,9 +143,13 @@ enum Repeat {
 }
 
 impl FencedObject {
-    /// A fenced object, whether it exists yet or not. The store has to honour conditions; see [`probe()`].
+    /// A fenced object, whether it exists yet or not.
+    ///
+    /// The store has to honour conditions. To test that, the first creation and the first replacement through this value and
+    /// its clones are sent twice, and fail with [`WriteError::Store`] if the store accepts both. [`probe()`] finds such a
+    /// store before any data is written.
     pub fn new(store: Arc<dyn ObjectStore>, path: Path, resource: ResourceName) -> Self {
-        Self { store, path, resource }
+        Self { store, path, resource, conditions: Arc::default() }
     }
 
     /// Reads the object; `None` when nobody has written it yet.
@@ -286,9 +292,11 @@ impl FencedObject {
             }
             let kind = if after.is_some() { ContentKind::Value } else { ContentKind::Deleted };
             let header = Header { token, name, kind }.to_string();
-            let content = [Some(Bytes::from(header)), after].into_iter().flatten().collect();
-            match self.put_with(content, mode, history.followed_by(name)).await {
-                Ok(_) => return Ok(admitted),
+            let content: PutPayload = [Some(Bytes::from(header)), after].into_iter().flatten().collect();
+            let attributes = history.followed_by(name);
+            let put = || self.put_with(content.clone(), mode.clone(), attributes.clone());
+            match put().await {
+                Ok(_) => return Ok(self.conditions.test(&mode, put()).await.map(|()| admitted)?),
                 Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {
                     tried = Some((history, admitted));
                 }

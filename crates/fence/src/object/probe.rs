@@ -1,11 +1,12 @@
 //! Tests whether an object store honours conditional writes, which a fenced object relies on.
 //!
-//! The test touches only the object that it is given. Other probes may use that object at the same time, so nothing deletes
+//! A probe touches only the object that it is given. Other probes may use that object at the same time, so nothing deletes
 //! it, and no two writes have the same content. A version that was replaced then never comes back.
 
 use super::TRIES_MAX;
 use object_store::path::Path;
-use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode, UpdateVersion};
+use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode, PutResult, UpdateVersion};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Why a store can't be used for a fence.
 #[derive(Debug, thiserror::Error)]
@@ -15,7 +16,7 @@ pub enum Unfit {
         "the store can't write on a condition: {0}; use one that can, or guard it by `kunci fence proxy`"
     )]
     NotSupported(#[source] Error),
-    /// The store accepts the condition and ignores it. This is the worst case, because nothing shows it later.
+    /// The store accepts the condition and ignores it.
     #[error(
         "the store ignores {condition}: a late writer would get through; use another store, or a newer version of it"
     )]
@@ -28,8 +29,43 @@ pub enum Unfit {
     Store(#[source] Error),
 }
 
-/// Tests whether a store honours conditions, on an object that only probes use. Call this once, when a program starts: a
-/// store that ignores conditions looks like any other until data is lost.
+/// The conditions that a store has been seen to honour in the writes of one fenced object.
+#[derive(Debug, Default)]
+pub(super) struct Conditions {
+    if_none_match: AtomicBool,
+    if_match: AtomicBool,
+}
+
+impl Conditions {
+    /// Tests the condition of a write that has succeeded, unless it is known. `again` repeats that write, whose condition no
+    /// longer holds, so the store has to refuse it.
+    pub(super) async fn test(
+        &self,
+        mode: &PutMode,
+        again: impl Future<Output = Result<PutResult, Error>>,
+    ) -> Result<(), Error> {
+        let is_honoured = if *mode == PutMode::Create { &self.if_none_match } else { &self.if_match };
+        if is_honoured.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        match again.await {
+            Ok(_) => return Err(Error::NotSupported { source: ignores(mode).into() }),
+            Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {
+                is_honoured.store(true, Ordering::Relaxed);
+            }
+            // The write itself has succeeded, and the next one is tested instead.
+            Err(_) => {}
+        }
+        Ok(())
+    }
+}
+
+fn ignores(mode: &PutMode) -> Unfit {
+    Unfit::Ignores { condition: if *mode == PutMode::Create { "If-None-Match" } else { "If-Match" } }
+}
+
+/// Tests whether a store honours conditions, on an object that only probes use. Call this when a program starts, to find an
+/// unfit store before its first write does.
 ///
 /// Any number of programs may probe with the same object at once. The object has a few bytes, and stays. The test only reads
 /// and writes conditionally, so it needs no more rights than a [`FencedObject`](super::FencedObject).
@@ -51,9 +87,9 @@ pub enum Unfit {
 /// ```
 pub async fn probe(store: &dyn ObjectStore, scratch: &Path) -> Result<(), Unfit> {
     let outdated = replaced_version(store, scratch).await?;
-    for (mode, condition) in [(PutMode::Create, "If-None-Match"), (PutMode::Update(outdated), "If-Match")] {
-        if write(store, scratch, mode).await? {
-            return Err(Unfit::Ignores { condition });
+    for mode in [PutMode::Create, PutMode::Update(outdated)] {
+        if write(store, scratch, mode.clone()).await? {
+            return Err(ignores(&mode));
         }
     }
     Ok(())

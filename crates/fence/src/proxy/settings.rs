@@ -216,7 +216,8 @@ impl ProxySettings {
     /// # Errors
     /// - [`SettingsError::Unreadable`] if the file can't be read.
     /// - [`SettingsError::Malformed`] if it isn't TOML, or has an unknown key or a value of the wrong type.
-    /// - [`SettingsError::Unusable`] if a value is out of its bounds.
+    /// - [`SettingsError::Unusable`] if a value is out of its bounds, or if `gate` is a relative path that doesn't exist, and
+    ///   the file isn't in the working directory.
     pub fn read(path: &Path) -> Result<Self, SettingsError> {
         let text = kunci_process::text_file::read(path)
             .map_err(|source| SettingsError::Unreadable { path: path.to_owned(), source })?;
@@ -226,7 +227,10 @@ impl ProxySettings {
             let what = error.message().trim().replace('\n', "; ");
             SettingsError::Malformed { path: path.to_owned(), line, what }
         })?;
-        file.check().map_err(|what| SettingsError::Unusable { path: path.to_owned(), what })
+        let unusable = |what| SettingsError::Unusable { path: path.to_owned(), what };
+        let settings = file.check().map_err(unusable)?;
+        check_gate(&settings.gate, path, Path::new(".")).map_err(unusable)?;
+        Ok(settings)
     }
 
     /// The format of log lines.
@@ -255,6 +259,21 @@ impl File {
             log_format: self.log_format,
         })
     }
+}
+
+/// A proxy that is started in another directory than before would make an empty gate there, and admit every late writer. So a
+/// gate with a relative path is made only beside its settings.
+fn check_gate(gate: &Path, settings: &Path, working_directory: &Path) -> Result<(), String> {
+    let real = |directory: &Path| working_directory.join(directory).canonicalize().ok();
+    if gate.is_absolute() || real(gate).is_some() || settings.parent().and_then(real) == real(Path::new("."))
+    {
+        return Ok(());
+    }
+    Err(format!(
+        "gate: found the relative path \"{}\", which doesn't exist in the working directory, and a new gate would know no earlier \
+         token: give the gate's absolute path",
+        gate.display()
+    ))
 }
 
 fn upstream(url: &str) -> Result<Authority, String> {
@@ -318,7 +337,7 @@ impl FileTimes {
 mod tests {
     use super::*;
 
-    const LEAST: &str = "listen = '127.0.0.1:0'\nupstream = 'http://127.0.0.1:8080'\ngate = 'g'\n";
+    const LEAST: &str = "listen = '127.0.0.1:0'\nupstream = 'http://127.0.0.1:8080'\ngate = '/gate'\n";
 
     fn read(more: &str) -> Result<ProxySettings, String> {
         let directory = kunci_harness::tempdir();
@@ -377,6 +396,22 @@ mod tests {
             let refused = read(array).unwrap_err();
             assert!(refused.starts_with(line) && refused.contains("expected a table"), "{refused}");
         }
+    }
+
+    #[test]
+    fn a_gate_with_a_relative_path_is_made_only_beside_its_settings() {
+        let (home, elsewhere) = (kunci_harness::tempdir(), kunci_harness::tempdir());
+        let (gate, settings) = (Path::new("./kunci-gate"), home.path().join("fence.toml"));
+        assert_eq!(check_gate(gate, &settings, home.path()), Ok(()));
+        assert_eq!(check_gate(gate, Path::new("fence.toml"), home.path()), Ok(()));
+
+        std::fs::write(&settings, LEAST.replace("/gate", "./kunci-gate")).unwrap();
+        let refused = ProxySettings::read(&settings).unwrap_err().to_string();
+        assert!(refused.contains("gate: found the relative path \"./kunci-gate\""), "{refused}");
+
+        assert!(check_gate(gate, &settings, elsewhere.path()).is_err());
+        std::fs::create_dir(elsewhere.path().join(gate)).unwrap();
+        assert_eq!(check_gate(gate, &settings, elsewhere.path()), Ok(()));
     }
 
     #[test]

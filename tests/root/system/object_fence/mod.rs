@@ -216,6 +216,31 @@ async fn a_store_that_can_not_write_on_a_condition_is_found_out() {
     }
 }
 
+#[tokio::test]
+async fn a_write_without_a_probe_fails_in_a_store_that_ignores_its_condition() {
+    for (header, name, writes_that_pass) in
+        [("if-none-match", "If-None-Match", 0), ("if-match", "If-Match", 1)]
+    {
+        let server = S3Server::start(Faults { ignores: Some(header), ..Faults::default() }).await;
+        let object = object(&server.store());
+        for _ in 0..writes_that_pass {
+            object.put(token(5), "first").await.unwrap();
+        }
+        let failed = object.put(token(6), "unfenced").await.unwrap_err().to_string();
+        assert!(failed.contains(&format!("the store ignores {name}:")), "{failed}");
+    }
+}
+
+#[tokio::test]
+async fn only_the_first_creation_and_the_first_replacement_are_sent_twice() {
+    let server = S3Server::start(Faults::default()).await;
+    let object = object(&server.store());
+    for puts in [2, 4, 5, 6] {
+        object.clone().put(token(5), "value").await.unwrap();
+        assert_eq!(server.puts(), puts);
+    }
+}
+
 /// Runs six probes of one object at once.
 async fn probe_together(store: &Arc<dyn ObjectStore>) -> Vec<Result<(), Unfit>> {
     let mut probes = tokio::task::JoinSet::new();

@@ -48,6 +48,7 @@ pub(crate) struct Faults {
 struct FaultyS3 {
     s3: Mutex<S3Service>,
     faults: Faults,
+    puts: AtomicU32,
     lost: AtomicU32,
     /// A test locks this to delay the injected 500 responses.
     late: Mutex<()>,
@@ -73,6 +74,7 @@ impl S3Server {
         let front = Arc::new(FaultyS3 {
             s3: Mutex::new(builder.build()),
             faults,
+            puts: AtomicU32::new(0),
             lost: AtomicU32::new(0),
             late: Mutex::default(),
         });
@@ -99,6 +101,11 @@ impl S3Server {
     /// Holds back the answers of 500 until the result is dropped.
     pub(crate) async fn hold_lost_answers(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.front.late.lock().await
+    }
+
+    /// How many writes have arrived so far.
+    pub(crate) fn puts(&self) -> u32 {
+        self.front.puts.load(Ordering::Relaxed)
     }
 
     /// How many answers were lost so far.
@@ -132,6 +139,7 @@ async fn pass(
         request.headers_mut().remove(header);
     }
     let is_put = *request.method() == Method::PUT;
+    front.puts.fetch_add(is_put.into(), Ordering::Relaxed);
     let has = |header: &str| request.headers().contains_key(header);
     let is_unconditional = is_put && !has("if-match") && !has("if-none-match");
     if front.faults.has_policy
