@@ -1,6 +1,6 @@
 """Times each feature of kunci through each interface beside a comparison, and prints the ratios, worst first.
 
-docs/performance.md describes the method.
+bench/wide/README.md describes the method.
 """
 
 import argparse
@@ -113,7 +113,7 @@ def parse() -> tuple[argparse.Namespace, list[Row]]:
     add("--seconds", type=float, default=0.4, help="the length of a round (%(default)s)")
     add("--rounds", type=int, default=3, help="the rounds of each side of a row (%(default)s)")
     add("--list", action="store_true", help="print the rows, and measure nothing")
-    add("--write", action="store_true", help="write the figures into docs/performance.md and the README, if no row fails")
+    add("--write", action="store_true", help="write the figures into bench/wide/README.md and the README, if no row fails")
     options = parser.parse_args()
 
     def has(row: Row, texts: list[str]) -> bool:

@@ -1,4 +1,4 @@
-"""Writes the table into docs/performance.md, and its headline rows into the README."""
+"""Writes the table into bench/wide/README.md, and its headline rows into the README."""
 
 import re
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 from drivers import ROOT
 from servers import Failed
 
-PAGE, README = ROOT / "docs/performance.md", ROOT / "README.md"
+PAGE, README = ROOT / "bench/wide/README.md", ROOT / "README.md"
 BEGIN, END = "<!-- cargo xtask bench wide -->", "<!-- end of wide -->"
 HEAD = "| work | compared with | measure | kunci | the other | ratio | rounds | aim |\n| --- | --- | --- |" + " ---: |" * 5
 
