@@ -6,7 +6,7 @@ mod secured;
 use crate::foreign::ForeignServers;
 use crate::http::HttpServer;
 use crate::native::NativeServer;
-use crate::net::streams::ClientStream;
+use crate::net::streams::{ClientStream, refuse};
 use crate::net::tcp::{AcceptedStream, Accepting};
 use crate::net::unserved::{self, Unserved};
 use crate::protocols::{ClientProtocol, EnabledProtocols, ProtocolSettings};
@@ -181,15 +181,22 @@ impl<S: ClientStream> Dispatcher<S> {
                 }
                 secured
             }
-            (Protocol::Http | Protocol::Native | Protocol::Redis | Protocol::Http2, Some(_)) => {
+            (Protocol::Http2, Some(_)) => {
+                let text = "this node speaks TLS with its clients: give the client the cluster's ca.pem";
                 self.note_refused(protocol, &stream, WITHOUT_TLS);
-                unserved::without_tls(protocol).send(&stream).await;
+                refuse(&unserved::in_grpc(&self.failed_handshakes, Unserved::WithoutTls, text), &stream)
+                    .await;
+                Ok(None)
+            }
+            (Protocol::Http | Protocol::Native | Protocol::Redis, Some(_)) => {
+                self.note_refused(protocol, &stream, WITHOUT_TLS);
+                refuse(&unserved::without_tls(protocol), &stream).await;
                 Ok(None)
             }
             (Protocol::Unknown, Some(_)) if stream.is_of_zookeeper() => {
                 let text = "this node speaks TLS with its clients: set zookeeper.client.secure=true, or use_ssl in kazoo";
                 self.note_refused(protocol, &stream, WITHOUT_TLS);
-                unserved::in_zookeeper(&self.failed_handshakes, text).send(&stream).await;
+                refuse(&unserved::in_zookeeper(&self.failed_handshakes, text), &stream).await;
                 Ok(None)
             }
             _ => Ok(Some((protocol, stream))),
@@ -250,7 +257,7 @@ impl<S: ClientStream> Dispatcher<S> {
                     _ => "its first bytes belong to no protocol that the node knows",
                 };
                 self.note_refused(protocol, &stream, why);
-                return unserved::unknown().send(&stream).await;
+                return refuse(&unserved::unknown(), &stream).await;
             }
         };
         if let Some(closed) = needed.filter(|needed| !self.open.has(*needed)) {
@@ -259,9 +266,12 @@ impl<S: ClientStream> Dispatcher<S> {
                 ClientProtocol::ZooKeeper => {
                     unserved::in_zookeeper(&self.failed_handshakes, &closed.closed())
                 }
+                ClientProtocol::Etcd => {
+                    unserved::in_grpc(&self.failed_handshakes, Unserved::Closed, &closed.closed())
+                }
                 _ => unserved::of(protocol, Unserved::Closed, &closed.closed()),
             };
-            return words.send(&stream).await;
+            return refuse(&words, &stream).await;
         }
         // A server that has ended takes no connection; this one is then closed.
         drop(server.send(stream).await);

@@ -57,35 +57,11 @@ async fn another_protocol_is_refused_in_its_own_words() {
     let redis = answer(&node, &[b"*1\r\n$4\r\nPING\r\n"]).await;
     assert!(redis.starts_with(b"-ERR ") && redis.ends_with(b"\r\n"));
     let http2 = answer(&node, &[b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"]).await;
-    assert_eq!((&http2[..9], http2[12]), (&[0, 0, 0, 4, 0, 0, 0, 0, 0][..], 7), "settings, then GOAWAY");
+    // After any frame of HTTP/2, gRPC's clients would take the connection for usable.
+    assert!(http2.starts_with(b"HTTP/1.1 400 "), "{http2:?}");
     for other in [&b"\x16\x03\x01\x02\x00"[..], b"hello\n", b"\n", b"{}"] {
         let answer = String::from_utf8(answer(&node, &[other]).await).unwrap();
         assert!(answer.starts_with("E ? code=invalid ") && answer.contains("HTTP/1.1"), "{answer}");
-    }
-    node.stop().await;
-}
-
-/// A client on gRPC's C core spins and allocates if GOAWAY comes before it has sent a call. One that sends none is refused too.
-#[virtual_time::test]
-async fn http2_is_refused_after_its_first_call() {
-    let node = Node::start().await;
-    // A frame of an unknown type, whose payload looks like the start of a call wherever it is read.
-    let other_frame = [&[0, 2, 1, 0xf0, 0, 0, 0, 0, 0][..], &[1; 513]].concat();
-    let call = [0, 0, 1, 1, 5, 0, 0, 0, 1, 0x82];
-    for (sent, refused_within) in [(&call[..], 0..500), (&[][..], 500..1500)] {
-        let mut stream = TcpStream::connect(node.address).await.unwrap();
-        stream.write_all(&[b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", &other_frame[..]].concat()).await.unwrap();
-        finished(stream.read_exact(&mut [0; 9])).await.unwrap();
-        let early = tokio::time::timeout(Duration::from_millis(100), stream.read_u8()).await;
-        assert!(early.is_err(), "{early:?}");
-
-        let began = Instant::now();
-        stream.write_all(sent).await.unwrap();
-        let mut frame = Vec::new();
-        finished(stream.read_to_end(&mut frame)).await.unwrap();
-        assert_eq!((frame[3], frame.len()), (7, 9 + usize::from(frame[2])), "GOAWAY, with its length");
-        assert!(String::from_utf8_lossy(&frame).contains("etcd"), "{frame:?}");
-        assert!(refused_within.contains(&began.elapsed().as_millis()), "{:?}", began.elapsed());
     }
     node.stop().await;
 }

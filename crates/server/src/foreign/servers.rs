@@ -9,7 +9,7 @@ use super::watchers::KeyWatchers;
 use crate::metrics::{ForeignMeasures, ProtocolMeasures};
 use crate::net::accept::AcceptLoop;
 use crate::net::streams::{ClientStream, close};
-use crate::net::unserved::{self, LastWords, Unserved};
+use crate::net::unserved::{self, Unserved};
 use crate::protocols::{ClientProtocol, ProtocolSettings};
 use crate::routing::KeyRoute;
 use futures::future::BoxFuture;
@@ -128,7 +128,9 @@ impl ForeignServers {
         };
         let etcd = async {
             let Some(server) = &self.etcd else { return };
-            server.accept(etcd, EtcdServer::serve, accounts, &stop, &unserved::in_http2).await;
+            let log = LogThrottle::default();
+            let words = |why, text: &str| unserved::in_grpc(&log, why, text);
+            server.accept(etcd, EtcdServer::serve, accounts, &stop, &words).await;
         };
         let zookeeper = async {
             let Some(server) = &self.zookeeper else { return };
@@ -172,7 +174,7 @@ impl<D> ForeignServer<D> {
         serve: fn(&D, BoxedStream, ProtocolClient, CancellationToken) -> BoxFuture<'static, ()>,
         accounts: &Arc<Accounts>,
         stop: &CancellationToken,
-        words: &(dyn Fn(Unserved, &str) -> LastWords + Sync),
+        words: &(dyn Fn(Unserved, &str) -> Vec<u8> + Sync),
     ) {
         let accepting = AcceptLoop {
             name: ClientProtocol::from(self.system).as_str(),

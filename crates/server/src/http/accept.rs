@@ -6,7 +6,6 @@ use crate::http_format::headers::REPLICATION;
 use crate::http_format::response::unread_refusal;
 use crate::net::accept::{AcceptLoop, until_cut};
 use crate::net::streams::ClientStream;
-use crate::net::unserved::LastWords;
 use axum::Router;
 use kunci_api::wire::{Code, Problem};
 use tokio::sync::mpsc;
@@ -29,7 +28,7 @@ pub(super) async fn run(
         drain_within: shared.limits.drain_within,
     };
     let serve = |stream, cut| until_cut(connection::serve(stream, shared.clone(), routes.clone()), cut);
-    accepting.run(streams, serve, |detail| LastWords::Bytes(too_many(shared, detail))).await;
+    accepting.run(streams, serve, |detail| too_many(shared, detail)).await;
 }
 
 /// The response for a connection over the limit, sent before any request was read.

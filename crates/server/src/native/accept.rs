@@ -5,7 +5,6 @@ use super::connections::{NativeConnections, at};
 use super::memory::CONNECTION_BYTES;
 use crate::net::accept::{AcceptLoop, until_cut};
 use crate::net::streams::ClientStream;
-use crate::net::unserved::LastWords;
 use kunci_api::wire::native::Answer;
 use kunci_api::wire::{Code, Problem};
 use kunci_process::fair::Accounts;
@@ -30,7 +29,7 @@ pub(super) async fn run(
         let shared = shared.clone();
         until_cut(async move { connection::serve(stream, &shared).await }, cut)
     };
-    accepting.run(streams, serve, |detail| LastWords::Bytes(too_many(shared, detail))).await;
+    accepting.run(streams, serve, |detail| too_many(shared, detail)).await;
 }
 
 /// The response for a connection over the limit, sent before any line was read.

@@ -1,7 +1,6 @@
 //! The accept loop of every protocol: it serves connections up to a limit, and refuses the others.
 
-use super::streams::ClientStream;
-use super::unserved::LastWords;
+use super::streams::{ClientStream, refuse};
 use crate::metrics::ProtocolMeasures;
 use crate::service::Payer;
 use futures::FutureExt as _;
@@ -42,7 +41,7 @@ impl AcceptLoop<'_> {
         self,
         mut streams: mpsc::Receiver<S>,
         serve: impl Fn(S, CancellationToken) -> F,
-        too_many: impl Fn(&str) -> LastWords,
+        too_many: impl Fn(&str) -> Vec<u8>,
     ) {
         let (tasks, cut, name) = (TaskTracker::new(), CancellationToken::new(), self.name);
         let refusals = Arc::new(Semaphore::new(REFUSALS_AT_A_TIME));
@@ -64,7 +63,7 @@ impl AcceptLoop<'_> {
                     let error = too_many(&why);
                     kunci_process::spawn(tasks.track_future(async move {
                         let _permit = permit;
-                        error.send(&stream).await;
+                        refuse(&error, &stream).await;
                     }));
                 }
             }

@@ -83,35 +83,19 @@ pub(crate) trait ClientStream: Send + Sync + 'static {
     fn closed_by_peer(&self) -> impl Future<Output = ()> + Send;
 }
 
-/// Waits for input, and reads what is there; 0 is the end.
-async fn read(stream: &impl ClientStream, bytes: &mut [u8]) -> io::Result<usize> {
-    loop {
-        poll_fn(|cx| stream.poll_readable(cx)).await?;
-        match stream.try_read(bytes) {
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            read => return read,
-        }
-    }
-}
-
-/// Fills `bytes` from the stream, and fails if it ends before that.
-pub(super) async fn read_exact(stream: &impl ClientStream, mut bytes: &mut [u8]) -> io::Result<()> {
-    while !bytes.is_empty() {
-        match read(stream, bytes).await? {
-            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-            count => bytes = bytes.split_at_mut(count).1,
-        }
-    }
-    Ok(())
-}
-
 /// Closes a connection from this side, and discards the peer's input until it has closed its side too. Closing with unread input
 /// would reset the connection and lose the last response.
 async fn end(stream: &impl ClientStream) -> io::Result<()> {
     stream.end_writing()?;
     let mut unread = [0; 1024];
-    while read(stream, &mut unread).await? > 0 {}
-    Ok(())
+    loop {
+        poll_fn(|cx| stream.poll_readable(cx)).await?;
+        match stream.try_read(&mut unread) {
+            Ok(0) => return Ok(()),
+            Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
+            Ok(_) | Err(_) => {}
+        }
+    }
 }
 
 /// Ends a connection from this side, once its peer has read the final message or has had time to.
@@ -120,7 +104,7 @@ pub(crate) async fn close(stream: &impl ClientStream) {
 }
 
 /// Sends a connection the reason why it isn't served, and closes it.
-pub(super) async fn refuse(words: &[u8], stream: &impl ClientStream) {
+pub(crate) async fn refuse(words: &[u8], stream: &impl ClientStream) {
     // An empty socket buffer accepts this much without blocking.
     if stream.try_write(words).is_ok() {
         close(stream).await;
