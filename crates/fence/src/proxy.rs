@@ -108,7 +108,12 @@ impl Proxy {
     /// ```
     pub async fn start(settings: ProxySettings) -> Result<Self, StartError> {
         let was_open = std::fs::metadata(&settings.gate).is_ok_and(|directory| directory.mode() & 0o077 != 0);
+        let was_empty = !std::fs::read_dir(&settings.gate).is_ok_and(|mut files| files.next().is_some());
         let gate = FileGate::open_keeping(&settings.gate, settings.limits.resources_max)?;
+        if was_empty {
+            let directory = settings.gate.display();
+            tracing::warn!(%directory, "began a new gate, which knows no earlier token: unless this is the first start, set gate_floor");
+        }
         if was_open {
             let directory = settings.gate.display();
             tracing::warn!(%directory, "other accounts had access to the gate's directory: now only its owner has");

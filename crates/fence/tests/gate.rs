@@ -215,3 +215,20 @@ async fn many_tasks_on_one_thread_wait_for_the_same_disk() {
     let all = kunci_harness::finished(tasks.join_all()).await;
     assert_eq!(all, vec![Ok(Admitted::Newer); 1_000]);
 }
+
+#[test]
+fn a_gate_that_is_moved_or_replaced_admits_no_new_token() {
+    for is_replaced in [false, true] {
+        let parent = kunci_harness::tempdir();
+        let (path, moved) = (parent.path().join("gate"), parent.path().join("moved"));
+        let gate = FileGate::open(&path).unwrap();
+        gate.admit_blocking(&name("a"), token(10)).unwrap();
+        std::fs::rename(&path, &moved).unwrap();
+        if is_replaced {
+            std::fs::create_dir(&path).unwrap();
+            std::fs::copy(moved.join("tokens"), path.join("tokens")).unwrap();
+        }
+        let refused = gate.admit_blocking(&name("a"), token(20));
+        assert!(matches!(refused, Err(AdmitError::Stopped { .. })), "{refused:?}");
+    }
+}

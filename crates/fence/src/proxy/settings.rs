@@ -216,8 +216,8 @@ impl ProxySettings {
     /// # Errors
     /// - [`SettingsError::Unreadable`] if the file can't be read.
     /// - [`SettingsError::Malformed`] if it isn't TOML, or has an unknown key or a value of the wrong type.
-    /// - [`SettingsError::Unusable`] if a value is out of its bounds, or if `gate` is a relative path that doesn't exist, and
-    ///   the file isn't in the working directory.
+    /// - [`SettingsError::Unusable`] if a value is out of its bounds, or if `gate` is a relative path, and the file isn't in
+    ///   the working directory.
     pub fn read(path: &Path) -> Result<Self, SettingsError> {
         let text = kunci_process::text_file::read(path)
             .map_err(|source| SettingsError::Unreadable { path: path.to_owned(), source })?;
@@ -261,17 +261,18 @@ impl File {
     }
 }
 
-/// A proxy that is started in another directory than before would make an empty gate there, and admit every late writer. So a
-/// gate with a relative path is made only beside its settings.
+/// A proxy that is started in another directory than before would use another gate, and admit late writers. So a relative path
+/// is accepted only in the directory of the settings themselves, and not in that of a link to them.
 fn check_gate(gate: &Path, settings: &Path, working_directory: &Path) -> Result<(), String> {
-    let real = |directory: &Path| working_directory.join(directory).canonicalize().ok();
-    if gate.is_absolute() || real(gate).is_some() || settings.parent().and_then(real) == real(Path::new("."))
+    let real = |path: &Path| working_directory.join(path).canonicalize().ok();
+    if gate.is_absolute()
+        || real(settings).as_deref().and_then(Path::parent) == real(Path::new(".")).as_deref()
     {
         return Ok(());
     }
     Err(format!(
-        "gate: found the relative path \"{}\", which doesn't exist in the working directory, and a new gate would know no earlier \
-         token: give the gate's absolute path",
+        "gate: found the relative path \"{}\", and the proxy wasn't started in the directory of this file, so it might use \
+         another gate than before: expected the absolute path of the gate that has the tokens",
         gate.display()
     ))
 }
@@ -399,19 +400,19 @@ mod tests {
     }
 
     #[test]
-    fn a_gate_with_a_relative_path_is_made_only_beside_its_settings() {
+    fn a_relative_gate_is_accepted_only_in_the_directory_of_its_settings() {
         let (home, elsewhere) = (kunci_harness::tempdir(), kunci_harness::tempdir());
-        let (gate, settings) = (Path::new("./kunci-gate"), home.path().join("fence.toml"));
-        assert_eq!(check_gate(gate, &settings, home.path()), Ok(()));
-        assert_eq!(check_gate(gate, Path::new("fence.toml"), home.path()), Ok(()));
-
+        let (gate, name) = (Path::new("./kunci-gate"), Path::new("fence.toml"));
+        let settings = home.path().join(name);
         std::fs::write(&settings, LEAST.replace("/gate", "./kunci-gate")).unwrap();
+        assert_eq!(check_gate(gate, &settings, home.path()), Ok(()));
+        assert_eq!(check_gate(gate, name, home.path()), Ok(()));
+
         let refused = ProxySettings::read(&settings).unwrap_err().to_string();
         assert!(refused.contains("gate: found the relative path \"./kunci-gate\""), "{refused}");
-
-        assert!(check_gate(gate, &settings, elsewhere.path()).is_err());
         std::fs::create_dir(elsewhere.path().join(gate)).unwrap();
-        assert_eq!(check_gate(gate, &settings, elsewhere.path()), Ok(()));
+        std::os::unix::fs::symlink(&settings, elsewhere.path().join(name)).unwrap();
+        assert!(check_gate(gate, name, elsewhere.path()).is_err());
     }
 
     #[test]

@@ -22,7 +22,8 @@ A minimal settings file:
   gate = \"./kunci-gate\"
 
 `upstream` is the service to protect. `gate` is the directory where the proxy stores the largest
-token of each resource. Every request except GET, HEAD, OPTIONS and TRACE needs the headers
+token of each resource; give an absolute path unless you start the proxy beside this file.
+Every request except GET, HEAD, OPTIONS and TRACE needs the headers
 X-Kunci-Resource and X-Kunci-Token. RUST_LOG sets the log level. See docs/fence-proxy.md.
 
 Exit codes:

@@ -5,7 +5,7 @@
 use super::OpenError;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions, TryLockError};
 use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 /// A directory that this process has for itself until this is dropped.
@@ -58,9 +58,10 @@ impl Directory {
     }
 
     /// Opens the file `tokens` for appending.
-    pub(super) fn open(&self) -> Result<File, OpenError> {
+    pub(super) fn open(&self) -> Result<TokensFile, OpenError> {
         let path = self.tokens();
-        open(OpenOptions::new().read(true).write(true), &path).map_err(doing("open", &path))
+        let file = open(OpenOptions::new().read(true).write(true), &path).map_err(doing("open", &path))?;
+        Ok(TokensFile { file, path })
     }
 
     /// Writes and syncs a new file beside the current one.
@@ -83,10 +84,10 @@ impl Directory {
     }
 
     /// Replaces the current file with a prepared one. After a crash the directory has one of the two.
-    pub(super) fn put_in_place(&self, prepared: Prepared) -> io::Result<File> {
+    pub(super) fn put_in_place(&self, prepared: Prepared) -> io::Result<TokensFile> {
         fs::rename(&prepared.path, self.tokens())?;
         sync(&self.path)?;
-        Ok(prepared.file)
+        Ok(TokensFile { file: prepared.file, path: self.tokens() })
     }
 }
 
@@ -95,6 +96,28 @@ impl Drop for Directory {
         // Closing isn't enough: a child process that another thread has just started shares the open file until it runs
         // its program. If unlocking fails, closing the file still unlocks it later.
         let _ = self.lock.unlock();
+    }
+}
+
+/// The open file `tokens`.
+#[derive(Debug)]
+pub(super) struct TokensFile {
+    pub(super) file: File,
+    path: PathBuf,
+}
+
+impl TokensFile {
+    /// Fails unless the file still has its name, without which the next start wouldn't find its tokens.
+    pub(super) fn check_is_in_place(&self) -> io::Result<()> {
+        let open = self.file.metadata()?;
+        if fs::metadata(&self.path).is_ok_and(|named| (named.dev(), named.ino()) == (open.dev(), open.ino()))
+        {
+            return Ok(());
+        }
+        Err(io::Error::other(format!(
+            "{} was moved, removed or replaced while it was in use",
+            self.path.display()
+        )))
     }
 }
 

@@ -1,10 +1,9 @@
 //! Appends fencing tokens to the file of a `FileGate`, handles failed writes, and rewrites the file when it has grown long.
 
 use super::OpenError;
-use super::directory::{Directory, doing};
+use super::directory::{Directory, TokensFile, doing};
 use super::frame::{self, Body, Fault, HEADER_BYTES};
 use crate::gate::kept::KeptTokens;
-use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 
@@ -14,22 +13,23 @@ const APPENDED_BYTES_MIN: u64 = 4 << 20;
 /// The file operations that a log needs.
 pub(super) trait Medium: Send {
     fn write_at(&mut self, bytes: &[u8], offset: u64) -> io::Result<()>;
-    /// Returns once everything written is on disk.
+    /// Returns once everything written is on disk, where the next start finds it.
     fn sync(&mut self) -> io::Result<()>;
     fn cut(&mut self, length: u64) -> io::Result<()>;
 }
 
-impl Medium for File {
+impl Medium for TokensFile {
     fn write_at(&mut self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.write_all_at(bytes, offset)
+        self.file.write_all_at(bytes, offset)
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        self.sync_data()
+        self.file.sync_data()?;
+        self.check_is_in_place()
     }
 
     fn cut(&mut self, length: u64) -> io::Result<()> {
-        self.set_len(length)
+        self.file.set_len(length)
     }
 }
 
