@@ -59,6 +59,12 @@ fn form_keeps_its_access_token_and_refuses_nodes_of_two_clusters() {
     assert!(mixed.code != Some(0) && mixed.stderr.contains("different clusters"), "{mixed:?}");
     nodes.refused_at(1, 1, "acquire a");
     nodes.done_at(1, "acquire a --access-token-file admin");
+    let other = format!(
+        "cluster form --admin-token-file other --access-token-file admin {}",
+        endpoints(&nodes, &[0, 1])
+    );
+    let unwritten = run(&mut nodes.command(&other));
+    assert!(unwritten.code == Some(1) && unwritten.stderr.contains("no token was written"), "{unwritten:?}");
 }
 
 #[test]

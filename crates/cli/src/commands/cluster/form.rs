@@ -196,16 +196,18 @@ async fn check_floor(member: &Calls, floor: u64) -> Result<(), Failure> {
     Err(Failure::new(Exit::Refused, text))
 }
 
-/// Fails if the cluster was formed earlier, and serves everybody without knowing this token.
+/// Fails if the cluster was formed earlier, without the token in this file.
 async fn check_admin_token(member: &Calls, file: &Path) -> Result<(), Failure> {
-    if member.who_am_i().await?.caller.is_some() {
-        return Ok(());
-    }
-    let text = format!(
-        "the cluster was formed already, requires no authentication, and has no token from {}; to secure it, follow \
-         docs/security.md#require-access-in-an-open-cluster",
-        file.display()
-    );
+    let text = match (member.who_am_i().await?.caller, file.display()) {
+        (Some(_), _) if file.exists() => return Ok(()),
+        (Some(_), file) => format!(
+            "the cluster was formed already, so no token was written to {file}; name the file with which it was formed"
+        ),
+        (None, file) => format!(
+            "the cluster was formed already, requires no authentication, and has no token from {file}; to secure it, follow \
+             docs/security.md#require-access-in-an-open-cluster"
+        ),
+    };
     Err(Failure::new(Exit::Refused, text))
 }
 
