@@ -23,6 +23,10 @@ fn form_waits_for_every_node_and_can_be_repeated_from_any_point() {
         &format!("cluster form --open --retry-timeout 0s --endpoints {},{NOBODY}", nodes.endpoints()),
     );
     assert!(nodes.status(0)["clusterId"].is_null(), "a silent node may belong to a cluster");
+    let twice =
+        format!("cluster form --open {},localhost:{}", endpoints(&nodes, &[0, 1]), nodes.address(0).port());
+    has(&refused(1, &twice), "name each node once");
+    assert!(nodes.status(0)["clusterId"].is_null());
     nodes.done_at(0, "live");
     nodes.refused_at(0, 69, "ready");
 

@@ -16,6 +16,7 @@ use crate::output::Output;
 use kunci_api::wire::{ClusterBody, Code};
 use kunci_client::unstable::wire::Calls;
 use kunci_process::boot_now;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -69,6 +70,7 @@ impl WantedCluster<'_> {
         if let Some(first) =
             nodes.first().filter(|_| nodes.iter().all(|node| node.status.cluster_id.is_none()))
         {
+            check_distinct(&nodes)?;
             self.init(first.address, output).await?;
             nodes[0] = self.ask(first.address, output).await?;
         }
@@ -180,6 +182,23 @@ fn check_one_mode(nodes: &[NamedNode<'_>]) -> Result<(), Failure> {
         one.address, one.status.agreement, other.address, other.status.agreement
     );
     Err(Failure::new(Exit::Refused, text))
+}
+
+/// Refuses new nodes that share a peer address, of which only one could become a member.
+fn check_distinct(nodes: &[NamedNode<'_>]) -> Result<(), Failure> {
+    let mut seen = BTreeMap::new();
+    for node in nodes {
+        if let Some(peer) = own_peer(&node.status)
+            && let Some(earlier) = seen.insert(peer, node.address)
+        {
+            let text = format!(
+                "{earlier} and {} both lead to a node with the peer address {peer}; name each node once, and give each its own --peer",
+                node.address
+            );
+            return Err(Failure::new(Exit::Refused, text));
+        }
+    }
+    Ok(())
 }
 
 /// Fails if the cluster was formed earlier, without this floor.
