@@ -81,7 +81,7 @@ async fn follow(command: &DriverCommand) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The sidecar's token and how long that lasts, if it leads.
+/// The sidecar's token and how long that lasts, if it leads and that time isn't over when the response has arrived.
 async fn ask(sidecar: &str) -> Option<(u64, Instant)> {
     let (asked_at, mut response) = (Instant::now(), String::new());
     let mut stream = TcpStream::connect(sidecar).await.ok()?;
@@ -89,5 +89,5 @@ async fn ask(sidecar: &str) -> Option<(u64, Instant)> {
     stream.read_to_string(&mut response).await.ok()?;
     let body: Value = serde_json::from_str(response.split_once("\r\n\r\n")?.1).ok()?;
     let remaining = Duration::from_millis(body["remainingMs"].as_u64().filter(|_| body["leader"] == true)?);
-    Some((body["fencingToken"].as_u64()?, asked_at + remaining))
+    (asked_at.elapsed() < remaining).then_some((body["fencingToken"].as_u64()?, asked_at + remaining))
 }
