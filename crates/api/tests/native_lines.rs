@@ -29,7 +29,7 @@ fn key(text: &str) -> ResourceName {
 
 fn acquire(key_text: &str, wait: WaitFor) -> Acquire {
     Acquire {
-        schedule: None,
+        job: None,
         key: key(key_text),
         locks: key(key_text).into(),
         ttl: Some(Ttl::from_ms(30_000)),
@@ -67,7 +67,7 @@ fn requests_are_read_as_the_grammar_has_them() {
         Proof::OwnerToken { owner: Owner::parse("w").unwrap(), token: FencingToken::presented(41).unwrap() };
     assert_eq!(
         parse("R a token=41,owner=w").unwrap().request,
-        Request::Release { key: key("a"), proof, close_for: None }
+        Request::Release { key: key("a"), proof, close_for: None, cause: None }
     );
     assert_eq!(parse("Q a%20b #0").unwrap().request, Request::Status { key: key("a b") });
     assert_eq!(
@@ -357,7 +357,7 @@ fn a_request() -> impl Strategy<Value = Request> {
     );
     prop_oneof![
         acquire.prop_map(|(locks, ttl, wait, request_id, owner, delay)| Request::Acquire(Acquire {
-            schedule: None,
+            job: None,
             key: locks.resources().last().unwrap().clone(),
             locks,
             ttl: ttl.map(Ttl::from_ms),
@@ -372,7 +372,7 @@ fn a_request() -> impl Strategy<Value = Request> {
             ttl: ttl.map(Ttl::from_ms)
         }),
         (a_key(), a_proof(), option::of(any::<u64>().prop_map(CloseFor::from_ms)))
-            .prop_map(|(key, proof, close_for)| Request::Release { key, proof, close_for }),
+            .prop_map(|(key, proof, close_for)| Request::Release { key, proof, close_for, cause: None }),
         a_transfer().prop_map(Request::Transfer),
         (a_key(), an_id(), option::of(an_owner())).prop_map(|(key, request_id, owner)| Request::Cancel {
             key,

@@ -99,7 +99,7 @@ impl Caller {
             wait,
             lock_delay: LockDelay::from_ms(0),
             metadata: None,
-            schedule: None,
+            job: None,
         };
         let grant = self.calls.acquire(acquire).await?;
         Ok(Held { key: key.clone(), lease_id: lease_id(&grant)? })

@@ -10,7 +10,7 @@ use crate::text::duration::{as_ms, human};
 use crate::text::{kinds, names};
 use kunci_api::wire::{Code, ListedBody};
 use kunci_client::unstable::wire::Calls;
-use kunci_types::{LockSet, ResourceName, Schedule};
+use kunci_types::{LockSet, ResourceName};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -54,7 +54,7 @@ pub(crate) struct Queueing<'a> {
     locks: &'a LockSet,
     wait: WaitArguments,
     /// What makes the request the start of a job.
-    schedule: Option<Schedule>,
+    is_job: bool,
     output: &'a Output,
     /// Whether the cluster has refused to tell this caller who holds the lock.
     is_status_forbidden: bool,
@@ -69,14 +69,14 @@ impl<'a> Queueing<'a> {
         calls: Calls,
         locks: &'a LockSet,
         wait: WaitArguments,
-        schedule: Option<Schedule>,
+        job: &JobArgs,
         output: &'a Output,
     ) -> Self {
         Self {
             calls,
             locks,
             wait,
-            schedule,
+            is_job: job.is_job(),
             output,
             is_status_forbidden: false,
             place_at_most: u64::MAX,
@@ -105,13 +105,13 @@ impl<'a> Queueing<'a> {
         &mut self,
         acquiring: impl Future<Output = Result<T, kunci_client::Error>>,
     ) -> Result<T, Failure> {
-        match (acquiring.await, self.schedule) {
+        match (acquiring.await, self.is_job) {
             (Ok(acquired), _) => {
                 self.report_znodes().await;
                 Ok(acquired)
             }
-            (Err(error), None) => Err(self.explain(error.into()).await),
-            (Err(error), Some(schedule)) => Err(self.explain_start(error.into(), schedule).await),
+            (Err(error), false) => Err(self.explain(error.into()).await),
+            (Err(error), true) => Err(self.explain_start(error.into()).await),
         }
     }
 
@@ -129,11 +129,11 @@ impl<'a> Queueing<'a> {
     }
 
     /// Says why a job that isn't done can't run here. The advice for a plain lock, to wait longer, would seldom help.
-    async fn explain_start(&mut self, failure: Failure, schedule: Schedule) -> Failure {
+    async fn explain_start(&mut self, failure: Failure) -> Failure {
         let problem = failure.problem();
         let (wait, fix) = match (failure.code, self.wait) {
             (Some(Code::OutOfPolicy), _) => {
-                let text = problem.and_then(|problem| JobArgs::beyond_policy(schedule, &problem));
+                let text = problem.and_then(|problem| JobArgs::beyond_policy(&problem));
                 return Failure { text: text.unwrap_or(failure.text), ..failure };
             }
             (Some(Code::TimedOut), WaitArguments::UpTo(_)) => (", and the wait is over", ""),
@@ -169,7 +169,7 @@ impl<'a> Queueing<'a> {
         let (mut pause, mut said) = (SAID_AFTER, None);
         let resources = names::asked(self.locks);
         let limit = match self.wait {
-            WaitArguments::NoLimit if self.schedule.is_some() => "; standing by until the job is done",
+            WaitArguments::NoLimit if self.is_job => "; standing by until the job is done",
             WaitArguments::NoLimit => "; the wait has no limit, --wait sets one",
             WaitArguments::Try | WaitArguments::UpTo(_) => "",
         };
@@ -271,6 +271,8 @@ impl<'a> Queueing<'a> {
         if let Some(ms) = status.lock_delay_ms {
             let words = if status.done {
                 format!("done as a job for another {}", human(ms))
+            } else if status.paused {
+                format!("paused for another {} after a failed run", human(ms))
             } else {
                 format!("closed for another {} after its last lease", human(ms))
             };

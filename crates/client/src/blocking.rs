@@ -146,10 +146,10 @@ impl BlockingClient {
     /// Runs `job` on this thread, unless the job is done. Nothing can stop it, so it calls [`HeldLock::check`] before each step.
     ///
     /// ```no_run
-    /// # use {kunci_client::*, std::time::Duration};
+    /// # use kunci_client::*;
     /// # fn example(client: blocking::BlockingClient) -> Result<(), Error> {
     /// # fn send_report(_: &HeldLock) -> Result<(), Error> { Ok(()) }
-    /// let report = client.lock("nightly-report").every(Duration::from_secs(24 * 3600));
+    /// let report = client.lock("nightly-report").cron("0 5 * * *");
     /// let was_done = client.run_once(&report, send_report)?.is_none();
     /// # Ok(()) }
     /// ```

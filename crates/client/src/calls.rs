@@ -179,7 +179,11 @@ impl Calls {
     /// [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if the lease has ended or the proof names no current lease, and
     /// the [common errors](crate::Error#common-errors).
     pub async fn release(&self, resource: ResourceName, proof: Proof) -> Result<ReleaseBody, Error> {
-        self.ask(&Request::Release { resource, proof, close: None, session: None }, Decision::released).await
+        self.ask(
+            &Request::Release { resource, proof, close: None, cause: None, session: None },
+            Decision::released,
+        )
+        .await
     }
 
     /// Releases a lease, and keeps the resource closed to new grants until `after_grant` has passed since the
@@ -195,7 +199,8 @@ impl Calls {
         after_grant: Duration,
     ) -> Result<ReleaseBody, Error> {
         let close = Some(CloseFor::from_ms(as_ms(after_grant)));
-        self.ask(&Request::Release { resource, proof, close, session: None }, Decision::released).await
+        self.ask(&Request::Release { resource, proof, close, cause: None, session: None }, Decision::released)
+            .await
     }
 
     /// Releases the lease of a job's run, and says that the job is done.
@@ -203,7 +208,27 @@ impl Calls {
     /// # Errors
     /// As [`Calls::release`].
     pub async fn release_as_done(&self, resource: ResourceName, proof: Proof) -> Result<ReleaseBody, Error> {
-        let request = Request::Release { resource, proof, close: Some(JOB_DONE), session: None };
+        let request = Request::Release { resource, proof, close: Some(JOB_DONE), cause: None, session: None };
+        self.ask(&request, Decision::released).await
+    }
+
+    /// Releases the lease of a job's run, and says why that run has failed.
+    ///
+    /// # Errors
+    /// As [`Calls::release`].
+    pub async fn release_as_failed(
+        &self,
+        resource: ResourceName,
+        proof: Proof,
+        cause: &str,
+    ) -> Result<ReleaseBody, Error> {
+        let request = Request::Release {
+            resource,
+            proof,
+            close: None,
+            cause: kunci_types::Reason::clipped(cause),
+            session: None,
+        };
         self.ask(&request, Decision::released).await
     }
 

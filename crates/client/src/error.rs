@@ -65,6 +65,8 @@ pub enum ErrorKind {
     StandbyOver,
     /// All attempts of the job's period have failed. The next period begins after this time.
     AttemptsUsed(Duration),
+    /// The job has just succeeded by another schedule than this start's. Two jobs may share a name, or the schedule is being changed.
+    OtherSchedule,
     /// The job has succeeded, but no server has confirmed that before the lease ended. So the job may run again.
     Unrecorded,
     /// The wait was over before the resource was free.
@@ -355,6 +357,7 @@ impl ErrorKind {
             },
             Code::LockDelay => Self::LockDelay(remaining),
             Code::AttemptsUsed => Self::AttemptsUsed(remaining),
+            Code::OtherSchedule => Self::OtherSchedule,
             Code::Closed => Self::ResourceClosed {
                 reason: problem.reason.clone().unwrap_or_default(),
                 remaining: problem.remaining_ms.map(Duration::from_millis),

@@ -2,6 +2,7 @@
 
 pub(crate) mod acquire;
 pub(crate) mod held;
+pub(crate) mod host;
 pub(crate) mod once;
 pub(crate) mod options;
 pub(crate) mod transferred;

@@ -18,7 +18,7 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::lock::held::HeldLock;
 use crate::lock::options::LockRequest;
-use kunci_types::{RequestId, Schedule};
+use kunci_types::{JobOptions, RequestId};
 
 /// The calls of the HTTP API, with the bodies of [`kunci_api::wire`].
 pub mod wire {
@@ -49,9 +49,9 @@ pub fn renewal_failure(client: &Client) -> Option<String> {
     client.context().cells.renewal_failure()
 }
 
-/// Makes the request the start of a job, if there is a schedule. A job that is done refuses it with [`Code::Done`](crate::Code::Done).
-pub fn with_schedule(request: LockRequest, schedule: Option<Schedule>) -> LockRequest {
-    request.schedule(schedule)
+/// Makes the request the start of a job, if there are options. A job that is done refuses it with [`Code::Done`](crate::Code::Done).
+pub fn as_job(request: LockRequest, options: Option<JobOptions>) -> LockRequest {
+    request.job(options)
 }
 
 /// Releases the lock of a job's run as a success. The release is repeated until it is answered, or the lease's deadline has passed.
@@ -60,6 +60,19 @@ pub fn with_schedule(request: LockRequest, schedule: Option<Schedule>) -> LockRe
 /// [`Unrecorded`](crate::ErrorKind::Unrecorded) if no server has confirmed it.
 pub async fn release_as_done(lock: HeldLock) -> Result<(), Error> {
     lock.release_as_done().await
+}
+
+/// Releases the lock of a job's run as a failure, whose cause the job's record keeps.
+///
+/// # Errors
+/// As [`HeldLock::release`].
+pub async fn release_as_failed(lock: HeldLock, cause: &str) -> Result<(), Error> {
+    lock.release_as_failed(cause).await
+}
+
+/// What the start of a job says about its process and its machine.
+pub mod host {
+    pub use crate::lock::host::{has_terminal, time_zone};
 }
 
 /// The environment variable through which a guardian gives its secret to the programs that it runs.

@@ -136,8 +136,28 @@ pub enum Bug {
     InheritsWithoutSkip,
     /// A generation of the index of ended requests is dropped with its first request instead of its last.
     GenerationDroppedEarly,
-    /// A job's period counts from its first start, also if that was early.
-    JobPeriodFromLastStart,
+    /// A job's due time only moves by whole periods, also after a quiet half period.
+    JobKeepsPhase,
+    /// A start on a terminal counts as one on schedule.
+    JobIgnoresTerminal,
+    /// A start with another schedule than its job's is skipped as any other.
+    JobSkipsOtherSchedule,
+    /// A start with another calendar than its job's always runs.
+    JobRepeatsOnChange,
+    /// A later attempt gets the time of its grant as its scheduled time.
+    JobScheduledAtGrant,
+    /// The next attempt begins as soon as a run has failed.
+    JobRetriesAtOnce,
+    /// Standbys, pauses and closing times end only by cluster time.
+    JobStandbyOutlastsOutage,
+    /// A start that is a little early stands for the last scheduled time.
+    JobAllowsNoSkew,
+    /// A time that daylight saving skips is never due.
+    JobLosesSkippedTime,
+    /// A fixed time is due in both of two repeated hours.
+    JobRunsInBothHours,
+    /// Of two clocks that disagree, the one that is behind sets the time of day.
+    JobTrustsSlowClock,
     /// A job makes up for the periods of an outage.
     JobCatchesUp,
     /// A job's period stands still while there is no leader.

@@ -48,7 +48,10 @@ pub mod command {
 
 /// Jobs: one success in each period.
 pub mod job {
-    pub use crate::records::job::{EndedRun, JobRefusal, JobStart, RemoveJobReply, Run, RunOutcome};
+    pub use crate::records::clock::CLOCK_NOISE_MS;
+    pub use crate::records::job::{
+        EndedRun, JobRefusal, JobStart, Occurrence, RemoveJobReply, Run, RunOutcome, ScheduledTime,
+    };
     pub use crate::rules::job::view::{JobState, JobView};
 }
 

@@ -3,6 +3,7 @@
 pub mod access;
 pub(crate) mod access_change;
 pub(crate) mod cell;
+pub(crate) mod clock;
 pub(crate) mod closure;
 pub(crate) mod closure_map;
 pub(crate) mod command;

@@ -1,6 +1,7 @@
 //! Part 3, the rules: who is granted what, when it ends, and what clients see of it.
 
 pub(crate) mod cell;
+pub(crate) mod clock;
 pub(crate) mod due;
 pub(crate) mod effects;
 pub(crate) mod forced;

@@ -204,8 +204,13 @@ fn an_overdue_lease_expires_before_an_acquire_or_a_release_can_see_it() {
             other => panic!("{other:?}"),
         };
     let (forced, retried) = (token(&mut table, last - 2), token(&mut table, last - 3));
-    let release =
-        Release { resource: name(last - 1), proof: proof(last - 1), close_for: None, session: None };
+    let release = Release {
+        resource: name(last - 1),
+        proof: proof(last - 1),
+        close_for: None,
+        session: None,
+        report: None,
+    };
     let force = ForceRelease {
         resource: name(last - 2),
         token: forced,
@@ -243,8 +248,13 @@ fn a_resource_that_is_released_goes_to_nobody_whose_wait_is_over() {
     waits.push(acquire(long_wait, name(0), Wait::UpToMs(9_000)));
     at(&mut table, 0, waits);
     table.set_due_max(1);
-    let release =
-        Release { resource: name(0), proof: Proof::LeaseId(lease_id(0)), close_for: None, session: None };
+    let release = Release {
+        resource: name(0),
+        proof: Proof::LeaseId(lease_id(0)),
+        close_for: None,
+        session: None,
+        report: None,
+    };
     let applied = at(&mut table, 5_000, vec![Command::Release(release)]);
     assert_eq!(applied.answers.len(), over + 1);
     assert_eq!(granted(&applied), [long_wait]);

@@ -76,8 +76,13 @@ fn an_entry_says_how_long_what_it_ends_has_lasted() {
     assert_eq!(spans(&locks.acquire(1_000, "r")), []);
     assert_eq!(spans(&locks.acquire(2_000, "r")), []);
     assert_eq!(spans(&locks.acquire(3_000, "r")), []);
-    let release =
-        Release { resource: ResourceName::from_log("r"), proof: proof(1), close_for: None, session: None };
+    let release = Release {
+        resource: ResourceName::from_log("r"),
+        proof: proof(1),
+        close_for: None,
+        session: None,
+        report: None,
+    };
     let released = locks.at(4_500, Command::Release(release));
     let span = |ms, of| Span { ms, of };
     let held = span(3_500, SpanOf::Lease(LeaseEnd::Released));

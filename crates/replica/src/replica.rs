@@ -36,7 +36,9 @@ use kunci_core::{FeatureLevel, LockTable, RequestKey};
 use kunci_process::BoxedStream;
 use kunci_process::timeout;
 use kunci_transport::{CallsFrom, ClusterId, EndpointGuard, PeerConnection, Purpose};
-use kunci_types::{NodeId, RaftTerm, ReplicationMode, ResourceName, Revision, SessionId, WallTime};
+use kunci_types::{
+    ClusterTime, NodeId, RaftTerm, ReplicationMode, ResourceName, Revision, SessionId, WallTime,
+};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -141,6 +143,12 @@ impl Replica {
     /// Why it doesn't.
     pub fn check_serves(&self) -> Result<(), Refusal> {
         self.parts.leadership.term.check_served()
+    }
+
+    /// Cluster time now. A node that doesn't lead knows only that of its last entry.
+    pub fn now(&self) -> ClusterTime {
+        let committed = self.parts.machine.view(|state| state.table.now());
+        self.parts.leadership.term.now().map_or(committed, |now| now.max(committed))
     }
 
     /// The access rules as this node knows them, and their changes. Reading them never waits.

@@ -169,7 +169,8 @@ mod tests {
         let test = TestReplica::form_on(MemoryFiles::low(), Member::default()).await.unwrap();
         assert!(test.replica().serving(Duration::from_secs(5)).await);
         let (resource, proof) = (acquire(0).locks.first().clone(), Proof::LeaseId(acquire(0).lease_id));
-        let release = Command::Release(Release { resource, proof, close_for: None, session: None });
+        let release =
+            Command::Release(Release { resource, proof, close_for: None, session: None, report: None });
         let batch = vec![Command::Acquire(acquire(1)), release, Command::Acquire(acquire(2))];
 
         let decisions = test.replica().submit(batch, Origin::UNKNOWN).await;

@@ -24,6 +24,7 @@ fn release_of(number: u64, on: u64) -> Command {
         proof: Proof::LeaseId(acquire(number).lease_id),
         close_for: None,
         session: None,
+        report: None,
     })
 }
 

@@ -69,6 +69,7 @@ async fn release(replica: &Replica, grant: Grant) -> ReleaseReply {
         proof: Proof::LeaseId(grant.lease_id),
         close_for: None,
         session: None,
+        report: None,
     };
     match replica.propose(Command::Release(release)).await.unwrap().value {
         Reply::Release(reply) => reply,
@@ -205,8 +206,13 @@ async fn a_grant_that_comes_just_before_a_call_is_sent_away_keeps_its_position()
     tokio::time::sleep(Duration::from_millis(200)).await;
 
     // The release is queued first, and the detach before either is applied.
-    let release =
-        Release { resource: name("r"), proof: Proof::LeaseId(held.lease_id), close_for: None, session: None };
+    let release = Release {
+        resource: name("r"),
+        proof: Proof::LeaseId(held.lease_id),
+        close_for: None,
+        session: None,
+        report: None,
+    };
     let (released, outcome) = tokio::join!(biased; replica.propose(Command::Release(release)), answer);
 
     let Decision::Granted(answered, _) = outcome else { panic!("not granted") };
@@ -328,8 +334,13 @@ async fn a_flood_of_renewals_holds_up_no_other_callers_renewal_or_release() {
             leases: vec![Renewal { resource: name("r"), proof: proof(), ttl: None }; count],
         })
     };
-    let release =
-        Command::Release(Release { resource: name("r"), proof: proof(), close_for: None, session: None });
+    let release = Command::Release(Release {
+        resource: name("r"),
+        proof: proof(),
+        close_for: None,
+        session: None,
+        report: None,
+    });
     // On this one thread nothing is proposed until all of these have been submitted.
     let flood = (0..20).map(|_| replica.propose_from(renew(1_000), of("loud")));
     let quiet = [renew(1), release].map(|command| replica.propose_from(command, of("quiet")));

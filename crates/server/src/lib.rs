@@ -6,6 +6,7 @@
 )]
 
 pub mod audit;
+pub mod calendar;
 mod certificates;
 pub mod clients;
 pub mod config;

@@ -144,6 +144,10 @@ impl Routing {
         kunci_process::spawn(
             self.stop.clone().run_until_cancelled_owned(cells::work_as_cell(self.clone(), public_routes)),
         );
+        let routing = self.clone();
+        kunci_process::spawn(self.stop.clone().run_until_cancelled_owned(async move {
+            routing.service.wait().await.keep_time_of_day().await;
+        }));
         let links = kunci_process::spawn(incoming::run(self.clone(), routes));
         stop.cancelled().await;
         self.end().await;
@@ -164,10 +168,13 @@ impl Routing {
     pub(crate) fn enter(&self, service: Service) {
         // The routing owns the service, so the service must not own the routing.
         let routing = Arc::downgrade(&self.0);
-        service.take_time_of_day_from(Box::new(move || {
+        service.take_time_of_day_from(Box::new(move |known| {
             let route = routing.upgrade().map(|routing| KeyRoute(Self(routing)));
             Box::pin(async move {
-                route.ok_or_else(|| Problem::new(Code::NoLeader, "this node is stopping"))?.wall_time().await
+                route
+                    .ok_or_else(|| Problem::new(Code::NoLeader, "this node is stopping"))?
+                    .time_of_day(known)
+                    .await
             })
         }));
         if self.service.set(service).is_err() {

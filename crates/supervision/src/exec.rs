@@ -56,12 +56,32 @@ pub enum ExecError {
     Unrecorded(String),
 }
 
+impl ExecError {
+    /// What the record of a job says about a run that has ended so.
+    fn cause(&self) -> String {
+        match self {
+            Self::Interrupted(signal) => {
+                format!("{} before its command was started", CommandEnd::Signal(signal.as_raw()))
+            }
+            Self::TooLate => "its lease was nearly over before its command was started".to_owned(),
+            Self::NotStarted(error) => format!("its command couldn't be started: {error}"),
+            Self::Lost => "it lost its lock".to_owned(),
+            Self::CutShort => "it was told to stop, or processes of its command had to be ended".to_owned(),
+            Self::Unrecorded(text) => text.clone(),
+        }
+    }
+}
+
 impl LockedCommand<'_> {
     /// Runs the command, and releases the lock once all its processes have ended.
     pub async fn run(self, lock: UnusedLock) -> Result<CommandEnd, ExecError> {
         let alarm = BootClock::current().alarm();
         let mut tree = match self.prepare(&lock).await {
             Ok(tree) => tree,
+            Err(error) if self.is_job => {
+                lock.give_back_as_failed(&error.cause(), self.output).await;
+                return Err(error);
+            }
             Err(error) => {
                 lock.give_back(self.output).await;
                 return Err(error);
@@ -108,13 +128,14 @@ impl LockedCommand<'_> {
         };
         tree.dismiss();
         let work = proof.as_ref().map(WorkEnded::by_exit);
+        let cause = result.as_ref().map_or_else(ExecError::cause, CommandEnd::to_string);
         let kind = match (&result, &work) {
             (Err(ExecError::Lost), _) if lock.held().is_final() => ReleaseKind::AtHoldLimit,
             (Err(ExecError::Lost), _) => ReleaseKind::AfterLoss,
             (Ok(CommandEnd::Code(0)), Some(work)) if is_job => {
                 return lock.report_success(work, &signals).await.map_err(ExecError::Unrecorded).and(result);
             }
-            // After a failure another machine may take the lock at once.
+            _ if is_job => ReleaseKind::JobFailed(&cause),
             _ => ReleaseKind::Plain,
         };
         lock.settle(

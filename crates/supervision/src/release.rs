@@ -4,7 +4,7 @@ use crate::messages::Messages;
 use crate::signals::AllSignals;
 use crate::tree::{CommandEnd, ProcessesEnded, Tree};
 use kunci_client::unstable::wire::Calls;
-use kunci_client::unstable::{release_as_done, renewal_failure};
+use kunci_client::unstable::{release_as_done, release_as_failed, renewal_failure};
 use kunci_client::{Client, Error, ErrorKind, HeldLock};
 use kunci_process::{Alarm, Moment, boot_now};
 use kunci_types::{ResourceName, SessionSecret};
@@ -48,8 +48,10 @@ pub(crate) struct WorkMayRun(pub(crate) String);
 
 /// How a lock is released once its work has ended.
 #[derive(Clone, Copy)]
-pub(crate) enum ReleaseKind {
+pub(crate) enum ReleaseKind<'a> {
     Plain,
+    /// The run of a job has failed for this cause.
+    JobFailed(&'a str),
     /// The user knows already that the lock is lost.
     AfterLoss,
     /// The hold limit has ended the work. The lease is left to expire, which is seconds away, so that the history names the limit.
@@ -74,6 +76,11 @@ impl UnusedLock {
     /// Releases the lock, and reports if that failed.
     pub(crate) async fn give_back(self, output: &dyn Messages) {
         self.0.settle(Ok(WorkEnded(())), ReleaseKind::Plain, output).await;
+    }
+
+    /// Releases the lock of a job whose command can't be started, which is a failed run.
+    pub async fn give_back_as_failed(self, cause: &str, output: &dyn Messages) {
+        self.0.settle(Ok(WorkEnded(())), ReleaseKind::JobFailed(cause), output).await;
     }
 
     /// From now on a release needs proof. Call it before any work starts.
@@ -115,7 +122,7 @@ impl LockInUse {
     pub(crate) async fn settle(
         self,
         work: Result<WorkEnded, WorkMayRun>,
-        kind: ReleaseKind,
+        kind: ReleaseKind<'_>,
         output: &dyn Messages,
     ) {
         let (held, resources) = (ManuallyDrop::into_inner(self.held), self.resources);
@@ -157,8 +164,11 @@ impl LockInUse {
     }
 }
 
-async fn release(held: HeldLock, kind: ReleaseKind, client: &Client) -> Result<(), Error> {
-    let released = held.release().await;
+async fn release(held: HeldLock, kind: ReleaseKind<'_>, client: &Client) -> Result<(), Error> {
+    let released = match kind {
+        ReleaseKind::JobFailed(cause) => release_as_failed(held, cause).await,
+        ReleaseKind::Plain | ReleaseKind::AfterLoss | ReleaseKind::AtHoldLimit => held.release().await,
+    };
     if matches!(kind, ReleaseKind::AfterLoss) {
         // The client releases a lost lock in the background.
         client.close().await;

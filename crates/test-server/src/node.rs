@@ -69,6 +69,11 @@ impl TestNode {
         node.set_policy_and_access().await.map_err(|problem| problem.detail)?;
 
         let service = Service::new(node.replica().clone());
+        // The date goes with cluster time, so a test moves or stops both at once.
+        let (replica, began) = (node.replica().clone(), (node.replica().now(), kunci_process::since_1970()));
+        service.take_time_of_day_from(Box::new(move |_| {
+            Box::pin(std::future::ready(Ok(began.1 + Duration::from_millis(replica.now().ms_since(began.0)))))
+        }));
         let http = HttpServer::new(HttpLimits::default(), member.clone(), ReplicationMode::Quorum);
         let native = NativeServer::new(NativeLimits::default(), member, ReplicationMode::Quorum);
         http.shows(&native, Certificates::new(None, PeerSecurity::Plain));
@@ -274,7 +279,7 @@ fn not_granted(reply: &Reply) -> Problem {
         Reply::Acquire(AcquireReply::Refused(AcquireRefusal::Blocked { by, .. })) => match by {
             Obstacle::Closed(_) => Problem::new(Code::Closed, "the resource is closed: open it first"),
             Obstacle::Held(by) => Problem::held(by.holder.as_str(), by.token.get(), by.remaining_ms),
-            Obstacle::LockDelay { remaining_ms, .. } => {
+            Obstacle::LockDelay { remaining_ms, .. } | Obstacle::Pause { remaining_ms } => {
                 let detail =
                     format!("a lock-delay lasts for another {remaining_ms} ms: advance the clock first");
                 Problem::new(Code::LockDelay, detail)

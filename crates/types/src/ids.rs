@@ -39,6 +39,16 @@ checked_text!(Reason, "reason", 256);
 checked_text!(ClosureId, "closure id", 128);
 shown_as_text!(Owner, RequestId, Reason, ClosureId);
 
+impl Reason {
+    /// Makes a reason of any text, for a request that must not fail because of it. Control characters become spaces, and a long text
+    /// is cut off. `None` if nothing is left.
+    pub fn clipped(text: &str) -> Option<Self> {
+        let text = text.trim_start();
+        let text = text[..text.floor_char_boundary(Self::BYTES_MAX)].replace(char::is_control, " ");
+        Some(text.trim()).filter(|text| !text.is_empty()).map(Self::from_log)
+    }
+}
+
 /// The caller that a request id belongs to: the authenticated caller, or else the owner named in the request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Caller {

@@ -37,7 +37,7 @@ pub use caller::{AccessTokenKind, AccessTokenRecord, CallerLimits, CallerRecord}
 pub use closure::{CLOSED_RANGE_ID, RESTORE_CLOSURE};
 pub use host::{host_of, is_this_machine};
 pub use ids::{Attempt, Caller, ClosureId, LeaseId, Owner, Reason, RequestId};
-pub use job::{Schedule, ScheduleError};
+pub use job::{Calendar, JobError, JobFields, JobOptions, Schedule};
 pub use key::{KeyValue, SessionId, ValueForm};
 pub use lock_set::{InvalidLockSet, LockSet, Pool};
 pub use mode::{InvalidPermits, LockMode, Permits};

@@ -186,15 +186,21 @@ impl ClusterPolicy {
         within("closing time", close.as_ms(), 0, self.close_ms_max)
     }
 
-    /// Checks for how long a success would keep a job done.
+    /// Checks for how long a success would keep a job done, and a failure would pause it. A calendar may have gaps of any length.
     ///
     /// # Errors
     ///
-    /// [`OutOfPolicy`] if that is above `close_ms_max`, or the period is below a second.
-    pub fn check_schedule(&self, schedule: crate::Schedule) -> Result<(), OutOfPolicy> {
-        match schedule.every_ms() {
-            Some(ms) => within("period", ms, crate::Schedule::PERIOD_MS_MIN, self.close_ms_max),
-            None => within("time for which a job stays done", schedule.as_ms(), 1, self.close_ms_max),
+    /// [`OutOfPolicy`] if one of these times is above `close_ms_max`, or the period is below a second.
+    pub fn check_job(&self, job: &crate::JobOptions) -> Result<(), OutOfPolicy> {
+        within("pause after a failure", job.retry_after_ms.unwrap_or(0), 0, self.close_ms_max)?;
+        match job.schedule {
+            crate::Schedule::Calendar(_) => Ok(()),
+            crate::Schedule::Every(ms) => {
+                within("period", ms, crate::Schedule::PERIOD_MS_MIN, self.close_ms_max)
+            }
+            crate::Schedule::AtLeast(ms) => {
+                within("time for which a job stays done", ms, 1, self.close_ms_max)
+            }
         }
     }
 

@@ -93,7 +93,8 @@ impl TestedJob {
             attempt: Attempt::new(self.starts),
             session: None,
         };
-        let release = Release { resource, proof: Proof::LeaseId(lease_id), close_for, session: None };
+        let release =
+            Release { resource, proof: Proof::LeaseId(lease_id), close_for, session: None, report: None };
         let now = ClusterTime::from_ms(at_ms - self.outages_ms);
         let applied =
             self.table.apply(&Entry::new(now, vec![Command::Acquire(start), Command::Release(release)]));

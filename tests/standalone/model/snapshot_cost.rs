@@ -81,6 +81,7 @@ fn release(number: u64) -> Command {
         proof: Proof::LeaseId(acquired.lease_id),
         close_for: None,
         session: None,
+        report: None,
     })
 }
 
@@ -257,7 +258,7 @@ fn leases_waiters_and_delays_take_no_more_memory_than_the_policy_counts() {
         let released = step("released", 0, &|number| {
             let Acquire { locks, lease_id, .. } = long_acquire(number, 0, shape);
             let (resource, proof) = (locks.first().clone(), Proof::LeaseId(lease_id));
-            Some(Command::Release(Release { resource, proof, close_for: None, session: None }))
+            Some(Command::Release(Release { resource, proof, close_for: None, session: None, report: None }))
         });
         let delayed = step("delayed", 30_000, &|_| None);
         step("ended", 90_000, &|_| None);
@@ -304,7 +305,7 @@ fn jobs_take_no_more_memory_than_the_policy_counts() {
             measured.apply_all(turn * PERIOD_MS, |number| {
                 let Acquire { locks, lease_id, .. } = start(number, turn);
                 let (resource, proof) = (locks.first().clone(), Proof::LeaseId(lease_id));
-                Some(Command::Release(Release { resource, proof, close_for, session: None }))
+                Some(Command::Release(Release { resource, proof, close_for, session: None, report: None }))
             });
         }
         measured.step("records", 3 * PERIOD_MS, |_| None);

@@ -164,6 +164,7 @@ pub(crate) fn release(number: u64, call: u64) -> Command {
         proof: Proof::LeaseId(lease_id(number, call)),
         close_for: None,
         session: None,
+        report: None,
     })
 }
 

@@ -6,8 +6,8 @@ use crate::wire::number::{if_there, whole_if_there};
 use crate::wire::request::{at, owner, request_id};
 use crate::wire::session::{SessionProof, TTL_BESIDE_SESSION, fields_of_proof, proof_of_fields};
 use kunci_types::{
-    InvalidLockSet, LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Schedule, ScheduleError,
-    Ttl, Wait,
+    InvalidLockSet, JobError, JobFields, JobOptions, LockDelay, LockSet, Metadata, Owner, RequestId,
+    ResourceName, Ttl, Wait,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -30,20 +30,19 @@ pub struct AcquireArguments {
     /// Free text that the lock's status shows.
     pub metadata: Option<Metadata>,
     /// What makes the acquire the start of a job.
-    pub schedule: Option<Schedule>,
+    pub job: Option<Box<JobOptions>>,
 }
 
-/// The field that a bad schedule is blamed on, of those for the period, the attempts, the time, the mode and the resources.
-pub(super) const fn schedule_field(
-    error: ScheduleError,
-    [every, attempts, at_least, mode, resources]: [&str; 5],
-) -> &str {
+/// The field that bad options of a job are blamed on, of those for the period, the time, the mode and the resources.
+pub(super) const fn job_field(error: JobError, [every, at_least, mode, resources]: [&str; 4]) -> &str {
     match error {
-        ScheduleError::NoPeriod => every,
-        ScheduleError::AttemptsWithoutPeriod | ScheduleError::Attempts(_) => attempts,
-        ScheduleError::Both | ScheduleError::NoTime => at_least,
-        ScheduleError::NotExclusive => mode,
-        ScheduleError::Resources(_) | ScheduleError::Pool => resources,
+        JobError::NoSchedule | JobError::LongCron(_) => "cron",
+        JobError::TzWithoutCron | JobError::LongTz(_) => "tz",
+        JobError::SeveralSchedules | JobError::NoPeriod => every,
+        JobError::Attempts(_) => "attempts",
+        JobError::NoTime => at_least,
+        JobError::NotExclusive => mode,
+        JobError::Resources(_) | JobError::Pool => resources,
     }
 }
 
@@ -112,12 +111,20 @@ macro_rules! acquire_request {
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
             #[schema(nullable = false)]
             permits_of: Option<u64>,
+            /// Makes this the start of a job that is to succeed once for each time of this crontab expression, such as `0 5 * * *`.
+            #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+            #[schema(nullable = false, max_length = 256)]
+            cron: Option<String>,
+            /// With `cron`: the name of its time zone, such as `Europe/Berlin`. Default: `UTC`.
+            #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+            #[schema(nullable = false, max_length = 64)]
+            tz: Option<String>,
             /// Makes this the start of a job that is to succeed once in each period of this length, in ms: 1,000 to the policy's
             /// `closeMsMax`.
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
             #[schema(nullable = false)]
             every_ms: Option<u64>,
-            /// With `everyMs`: how many runs a period may have, from 1 to 1,000. Default 3.
+            /// For a job: how many runs a period may have, from 1 to 1,000. Default 3.
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
             #[schema(nullable = false)]
             attempts: Option<u64>,
@@ -125,6 +132,19 @@ macro_rules! acquire_request {
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
             #[schema(nullable = false)]
             at_least_ms: Option<u64>,
+            /// For a job: the pause after a failed run, in ms. Default: 10,000 after a period's first failure and 60,000 after each
+            /// further one, or a tenth of the period if that is less.
+            #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
+            #[schema(nullable = false)]
+            retry_after_ms: Option<u64>,
+            /// For a job: `true` runs it now, even if it is done or has used its attempts, and leaves its schedule alone.
+            #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+            #[schema(nullable = false)]
+            again: Option<bool>,
+            /// With `everyMs`: `true` says that the starting process has a terminal, so that this may be a start by hand.
+            #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+            #[schema(nullable = false)]
+            terminal: Option<bool>,
             /// The session that the lease belongs to, in place of `leaseDurationMs`.
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
             #[schema(nullable = false)]
@@ -158,12 +178,21 @@ macro_rules! acquire_request {
 
             fn arguments(&self, locks: LockSet) -> Result<AcquireArguments, Invalid> {
                 let metadata = self.metadata.as_deref().map(Metadata::parse).transpose();
-                let schedule = Schedule::new(&locks, self.every_ms, self.attempts, self.at_least_ms);
+                let job = JobOptions::new(&locks, JobFields {
+                    cron: self.cron.as_deref(),
+                    tz: self.tz.as_deref(),
+                    every_ms: self.every_ms,
+                    at_least_ms: self.at_least_ms,
+                    attempts: self.attempts,
+                    retry_after_ms: self.retry_after_ms,
+                    is_again: self.again == Some(true),
+                    has_terminal: self.terminal == Some(true),
+                });
                 Ok(AcquireArguments {
-                    schedule: schedule.map_err(|error| Invalid::Value {
-                        field: schedule_field(error, ["everyMs", "attempts", "atLeastMs", "mode", "resources"]).to_owned(),
+                    job: job.map_err(|error| Invalid::Value {
+                        field: job_field(error, ["everyMs", "atLeastMs", "mode", "resources"]).to_owned(),
                         text: error.to_string(),
-                    })?,
+                    })?.map(Box::new),
                     locks,
                     owner: owner(&self.client_id)?,
                     request_id: self.request_id.as_deref().map(request_id).transpose()?,
@@ -179,6 +208,7 @@ macro_rules! acquire_request {
         impl From<&AcquireArguments> for $name {
             fn from(asked: &AcquireArguments) -> Self {
                 let ModeFields { mode, permits, permits_of } = asked.locks.mode().into();
+                let job = asked.job.as_deref().map(JobOptions::fields).unwrap_or_default();
                 Self {
                     $(
                         $names: asked.locks.resources().iter().map(ToString::to_string).collect(),
@@ -196,9 +226,14 @@ macro_rules! acquire_request {
                     mode,
                     permits,
                     permits_of,
-                    every_ms: asked.schedule.and_then(Schedule::every_ms),
-                    attempts: asked.schedule.and_then(Schedule::attempts).map(u64::from),
-                    at_least_ms: asked.schedule.and_then(Schedule::at_least_ms),
+                    cron: job.cron.map(str::to_owned),
+                    tz: job.tz.map(str::to_owned),
+                    every_ms: job.every_ms,
+                    attempts: job.attempts,
+                    at_least_ms: job.at_least_ms,
+                    retry_after_ms: job.retry_after_ms,
+                    again: job.is_again.then_some(true),
+                    terminal: job.has_terminal.then_some(true),
                     session_id: None,
                     session_secret: None,
                 }

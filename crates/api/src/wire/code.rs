@@ -81,10 +81,12 @@ codes! {
     /// A lock-delay keeps the resource closed after an expired or forced lease (`reason` is `unreleased`), or its last holder released it with
     /// `closeMs`; `remainingMs` says how long.
     LockDelay = "lock_delay", 409, "the resource is closed by a lock-delay", "Try again after `remainingMs`, or ask with `waitTimeoutMs`.";
-    /// A run of this job has succeeded, so this start has nothing to do. `remainingMs` says when the job can run again.
-    Done = "done", 409, "the job is done", "Skip the job. To run it again now, use `kunci open RESOURCE`.";
+    /// A run of this job has succeeded, so this start has nothing to do. `remainingMs` says when the next one may begin.
+    Done = "done", 409, "the job is done", "Skip the job. To repeat it now, start it with `--again`.";
     /// All attempts of this job's period have failed. `remainingMs` says when the next period begins.
-    AttemptsUsed = "attempts_used", 409, "the job has no attempt left", "Find out why its runs fail. Then `kunci open RESOURCE` gives it new attempts.";
+    AttemptsUsed = "attempts_used", 409, "the job has no attempt left", "Find out why its runs fail. Then start it with `--again`, or give it new attempts with `kunci open RESOURCE`.";
+    /// The job is done by its own schedule, and this start has another one. `detail` names both.
+    OtherSchedule = "other_schedule", 409, "the job has another schedule", "Give two different jobs two names. If you are changing the schedule, this ends once all machines have the new one.";
     /// An operator has closed the resource to new grants. `reason` says why, and `remainingMs` for how long, if the
     /// closure has an end.
     Closed = "closed", 409, "the resource is closed", "Try again once it is open, or ask with `waitTimeoutMs` to queue.";

@@ -32,6 +32,11 @@ pub struct GrantBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub fence_epoch: Option<u64>,
+    /// For a start with `cron`: the scheduled time that the run stands for (RFC 3339, with the offset of its zone). Every attempt
+    /// gets the same one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, format = DateTime)]
+    pub scheduled_at: Option<String>,
     /// When the lease ends by this node's wall clock (RFC 3339, UTC): for people. Programs count `remainingMs` from
     /// before they sent the request.
     #[serde(skip_serializing_if = "Option::is_none")]

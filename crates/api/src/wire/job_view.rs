@@ -13,20 +13,32 @@ pub struct ListedJobBody {
     pub state: String,
     /// Whether the job has failed, hangs or is overdue.
     pub needs_attention: bool,
-    /// The period that the newest start has named, in ms.
+    /// The expression of its calendar.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub cron: Option<String>,
+    /// With `cron`: the name of its time zone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub tz: Option<String>,
+    /// In place of `cron`: its period, in ms.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub every_ms: Option<u64>,
-    /// In place of `everyMs`: for how long after its grant a successful run keeps the job done, in ms.
+    /// In place of both: for how long after its grant a successful run keeps the job done, in ms.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub at_least_ms: Option<u64>,
-    /// With `everyMs`: how many runs a period may have.
+    /// How many runs a period may have.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub attempts: Option<u64>,
     /// How many runs were granted in the period of the newest start.
     pub attempts_used: u64,
+    /// After a failed run: the time until the next attempt may begin, in ms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub retry_in_ms: Option<u64>,
     /// When the next run is due (RFC 3339, UTC). With `atLeastMs`, it is left out unless the last run has succeeded.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, format = DateTime)]
@@ -63,6 +75,10 @@ pub struct JobRunBody {
     pub owner: String,
     /// The token of its lease.
     pub fencing_token: u64,
+    /// With a calendar: the scheduled time that it stands for (RFC 3339, with the offset of its zone).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, format = DateTime)]
+    pub scheduled_at: Option<String>,
     /// When it was granted (RFC 3339, UTC).
     #[schema(format = DateTime)]
     pub began_at: String,
@@ -80,6 +96,14 @@ pub struct JobRunBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub end: Option<String>,
+    /// `done` or `failed`, once it has ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub outcome: Option<String>,
+    /// Why it has failed, in words, such as `exit code 3`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub cause: Option<String>,
 }
 
 /// One job.
@@ -88,6 +112,10 @@ pub struct JobStatusBody {
     /// What a list shows of this job.
     #[serde(flatten)]
     pub job: ListedJobBody,
+    /// The last ten runs that have ended, the newest first.
+    #[serde(default)]
+    #[schema(required)]
+    pub runs: Vec<JobRunBody>,
     /// The cluster's revision at which this was read.
     pub revision: u64,
 }

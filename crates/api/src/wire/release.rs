@@ -4,7 +4,7 @@ use crate::wire::invalid::Invalid;
 use crate::wire::number::{if_there, whole_if_there};
 use crate::wire::request::{Proof, fields_of, proof};
 use crate::wire::session::{SessionProof, fields_of_proof, proof_of_fields};
-use kunci_types::CloseFor;
+use kunci_types::{CloseFor, Reason};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -33,6 +33,10 @@ pub struct ReleaseRequest {
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
     #[schema(nullable = false)]
     done: Option<bool>,
+    /// Why this run of a job has failed, such as `exit code 3`. The job's record keeps the first 256 bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+    #[schema(nullable = false)]
+    cause: Option<String>,
     /// The lease's session, if its holder sends the release. Otherwise the release changes the session's `lostCount`.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
     #[schema(nullable = false)]
@@ -51,6 +55,8 @@ pub struct ReleaseArguments {
     /// How long the resource stays closed to new grants, counted from the grant. Any time, even zero, says that the run of a job has
     /// succeeded.
     pub close_for: Option<CloseFor>,
+    /// Why the run of a job has failed.
+    pub cause: Option<Reason>,
 }
 
 impl ReleaseRequest {
@@ -76,7 +82,8 @@ impl ReleaseRequest {
     pub fn read(&self) -> Result<ReleaseArguments, Invalid> {
         let proof = proof(self.lease_id.as_deref(), self.client_id.as_deref(), self.fencing_token)?;
         let close_ms = self.close_ms.or((self.done == Some(true)).then_some(0));
-        Ok(ReleaseArguments { proof, close_for: close_ms.map(CloseFor::from_ms) })
+        let cause = self.cause.as_deref().and_then(Reason::clipped);
+        Ok(ReleaseArguments { proof, close_for: close_ms.map(CloseFor::from_ms), cause })
     }
 }
 
@@ -90,6 +97,7 @@ impl From<&ReleaseArguments> for ReleaseRequest {
             fencing_token,
             close_ms: asked.close_for.map(CloseFor::as_ms),
             done: None,
+            cause: asked.cause.as_ref().map(ToString::to_string),
             session_id: None,
             session_secret: None,
         }

@@ -80,7 +80,7 @@ impl TerraformLock {
             ttl,
             wait: Wait::Try,
             lock_delay: LockDelay::from_ms(0),
-            schedule: None,
+            job: None,
             metadata: Some(Metadata::parse(&run).map_err(at("Operation, Version and Created"))?),
         })
     }

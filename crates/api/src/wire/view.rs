@@ -94,6 +94,9 @@ pub struct ListedBody {
     /// The first 16 of the holders that an operator has forced, and that may still work. The native protocol doesn't have this field.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub forced: Vec<ForcedLeaseBody>,
+    /// `true` when `lockDelayMs` is the pause of a job after a failed run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub paused: bool,
     /// `true` when it is a job's success or a release with `closeMs` that keeps the resource closed for `lockDelayMs`. The
     /// native protocol doesn't have this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -22,8 +22,11 @@ const OWNER: &str = "KUNCI_OWNER";
 /// All locks under which the command runs, with those of a `kunci exec` around this one: a fence epoch, a space and a
 /// resource on each line.
 pub(crate) const HELD: &str = "KUNCI_HELD";
+/// The scheduled time of a job with a calendar.
+const SCHEDULED_AT: &str = "KUNCI_SCHEDULED_AT";
 /// All variables that describe the lock.
-pub(crate) const OF_A_LOCK: [&str; 6] = [FENCING_TOKEN, GRANT_TOKEN, LEASE, RESOURCE, OWNER, HELD];
+pub(crate) const OF_A_LOCK: [&str; 7] =
+    [FENCING_TOKEN, GRANT_TOKEN, LEASE, RESOURCE, OWNER, HELD, SCHEDULED_AT];
 
 /// Whether a command gets the user's access token.
 #[derive(Clone, Copy)]
@@ -52,6 +55,9 @@ pub(crate) fn of_lock(mut environment: Environment, lock: &HeldLock, resource: &
     environment.set(LEASE, lease_id_text(&lock.lease_id()));
     environment.set(RESOURCE, resource);
     environment.set(OWNER, lock.owner().as_str());
+    if let Some(time) = lock.scheduled_at() {
+        environment.set(SCHEDULED_AT, time);
+    }
     let own = lock.resources().iter().map(|resource| format!("{} {}", lock.token(), resource.as_str()));
     environment.set(HELD, std::env::var(HELD).into_iter().chain(own).collect::<Vec<_>>().join("\n"));
     environment

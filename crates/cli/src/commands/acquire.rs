@@ -8,8 +8,8 @@ use crate::text::names;
 use crate::waiting::Queueing;
 use clap::Args;
 use kunci_api::wire::{GrantBody, Proof, parse_lease_id};
+use kunci_client::unstable::as_job;
 use kunci_client::unstable::wire::Calls;
-use kunci_client::unstable::with_schedule;
 use kunci_client::{Error, LockRequest};
 use kunci_supervision::signals::Signals;
 use kunci_types::{RequestId, ResourceName};
@@ -38,9 +38,9 @@ pub(crate) struct AcquireArgs {
 /// Acquires the lock. When interrupted, it leaves neither a lease nor a waiter behind.
 pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Failure> {
     let locks = args.lock.locks()?;
-    let schedule = args.job.schedule(&locks)?;
+    let job = args.job.options(&locks)?;
     let client = args.lock.client(&args.ask.target()?.for_locks(args.lock.best_effort))?;
-    let mut lock = with_schedule(args.lock.request(&client)?, schedule);
+    let mut lock = as_job(args.lock.request(&client)?, job);
     if let Some(request_id) = &args.request_id {
         names::read("requestId", RequestId::parse(request_id))?;
         lock = lock.request_id(request_id);
@@ -52,7 +52,7 @@ pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Fai
         Failure::new(Exit::Unavailable, format!("catch signals: {error}; nothing was asked"))
     })?;
     let calls = Calls::of(&client);
-    let mut queueing = Queueing::new(calls.clone(), &locks, args.waiting.wait(), schedule, output);
+    let mut queueing = Queueing::new(calls.clone(), &locks, args.waiting.wait(), &args.job, output);
     let granting = grant(&calls, lock, args.waiting.wait());
     let granted = tokio::select! {
         biased;
@@ -98,6 +98,7 @@ pub(super) fn grant_card(title: &str, grant: &GrantBody) -> String {
         ("token", Some(grant.fencing_token.to_string())),
         ("mode", grant.mode.clone()),
         ("epoch", grant.fence_epoch.map(|epoch| format!("{epoch} (show this to a fence)"))),
+        ("scheduled", grant.scheduled_at.clone()),
         ("ends in", Some(human(grant.remaining_ms))),
         ("ends at", grant.expires_at.clone()),
         ("request", Some(grant.request_id.clone())),

@@ -10,31 +10,38 @@ use crate::output::{Form, Output, quoted};
 use crate::text::names;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
-use kunci_api::wire::Code;
+use futures::{StreamExt as _, stream};
+use kunci_api::wire::{Code, ListedJobBody};
 use kunci_client::Error;
 use kunci_client::unstable::PageRequest;
 use kunci_client::unstable::wire::problem;
+use kunci_types::ResourceName;
+use serde::Serialize;
 
 /// The largest page that a node answers.
 const PAGE_MAX: u64 = 1_000;
 
+/// Enough for the removals to share log entries, and few enough for the connections that a node allows one client.
+const REMOVALS_AT_ONCE: usize = 16;
+
 const ABOUT: &str = "\
-A job gets a record at its first start, such as `kunci exec NAME --every 1d`. A state in capital
-letters needs attention:
+A job gets a record at its first start, such as `kunci exec NAME --cron '0 5 * * *'`. A state in
+capital letters needs attention:
 
   done      a run has succeeded, and the next one isn't due yet
   running   a run holds the job's lock
   due       the next start runs the job
   FAILED    the last run has failed
   HANGING   the current run has outlasted its period
-  OVERDUE   no run has begun, half a period after one was due
+  OVERDUE   no run has begun an hour after its time, or half a period after one was due
 
 The exit code is 0 even if a job needs attention. You need the right `read`.
 
   kunci jobs reports/                  did last night's reports succeed?
   kunci jobs --attention               what has gone wrong
-  kunci jobs show reports/sales        its runs, with owners, tokens and times
-  kunci jobs remove reports/retired    forget a job that no host starts any more";
+  kunci jobs show reports/sales        its last ten runs, and why they failed
+  kunci jobs remove reports/retired    forget a job that no host starts any more
+  kunci jobs remove tmp/ --prefix      forget all jobs whose names begin so";
 
 /// `kunci jobs`.
 #[derive(Debug, Args)]
@@ -55,7 +62,7 @@ pub(crate) struct JobsArgs {
 
 #[derive(Debug, Subcommand)]
 enum JobsCommand {
-    /// Show a job's schedule, current run, last success and last failure.
+    /// Show a job's schedule, its current run, and its last ten runs with the causes of their failures.
     #[command(after_help = CODES)]
     Show(ShowArgs),
     /// Remove the record of a job.
@@ -80,6 +87,9 @@ struct RemoveArgs {
     /// The job's resource.
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     resource: String,
+    /// Remove the records of all jobs whose names begin with this text. You also need the right `read`.
+    #[arg(long)]
+    prefix: bool,
     #[command(flatten)]
     retry: RetryArgs,
     #[command(flatten)]
@@ -102,6 +112,7 @@ pub(crate) async fn run(args: &JobsArgs, output: &Output) -> Result<Exit, Failur
     match &args.command {
         None => list(args, output).await,
         Some(JobsCommand::Show(args)) => show(args, output).await,
+        Some(JobsCommand::Remove(args)) if args.prefix => remove_under(args, output).await,
         Some(JobsCommand::Remove(args)) => remove(args, output).await,
     }?;
     Ok(Exit::Done)
@@ -133,7 +144,7 @@ async fn list(args: &JobsArgs, output: &Output) -> Result<(), Failure> {
 
 async fn show(args: &ShowArgs, output: &Output) -> Result<(), Failure> {
     let body = args.ask.reads()?.job(&names::resource(&args.resource)?).await.map_err(refused)?;
-    output.answer(&body, |body| text::one(&body.job))
+    output.answer(&body, text::one)
 }
 
 async fn remove(args: &RemoveArgs, output: &Output) -> Result<(), Failure> {
@@ -146,6 +157,54 @@ async fn remove(args: &RemoveArgs, output: &Output) -> Result<(), Failure> {
             if body.already { "there is no record to remove" } else { "removed; its next start runs it" };
         format!("job {}: {what}", quoted(&args.resource))
     })
+}
+
+/// What `remove --prefix` has done.
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct RemovedJson {
+    removed: u64,
+    /// The jobs that have a run or a standby, and so keep their records.
+    in_use: Vec<String>,
+}
+
+async fn remove_under(args: &RemoveArgs, output: &Output) -> Result<(), Failure> {
+    let calls = args.ask.calls(args.retry.retry_timeout)?;
+    let (mut body, mut page) = (
+        RemovedJson::default(),
+        PageRequest { prefix: Some(args.resource.clone()), after: None, limit: Some(PAGE_MAX) },
+    );
+    loop {
+        let listed = calls.jobs(&page).await?;
+        let remove = async |job: ListedJobBody| {
+            (calls.remove_job(&ResourceName::from_log(&job.resource)).await, job.resource)
+        };
+        let mut removals = stream::iter(listed.jobs).map(remove).buffered(REMOVALS_AT_ONCE);
+        while let Some((removed, name)) = removals.next().await {
+            match removed {
+                Ok(removed) => body.removed += u64::from(!removed.already),
+                Err(error) if error.code() == Some(Code::Held) => body.in_use.push(name),
+                Err(error) => {
+                    return Err(
+                        Failure::from(error).and(&format!("{} records were removed before", body.removed))
+                    );
+                }
+            }
+        }
+        page.after = listed.next;
+        if page.after.is_none() {
+            break;
+        }
+    }
+    output
+        .answer(&body, |body| format!("jobs under {}: {} removed", quoted(&args.resource), body.removed))?;
+    let Some(first) = body.in_use.first() else { return Ok(()) };
+    let text = format!(
+        "{} of them, such as {}, have a run or a standby, so their records stay",
+        body.in_use.len(),
+        quoted(first)
+    );
+    Err(Failure::new(Exit::Refused, text).without_body())
 }
 
 /// Converts an error to a failure. For these two codes, the usual advice and exit code are meant for a lock and a wrong path.

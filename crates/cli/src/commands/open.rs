@@ -23,7 +23,8 @@ The command ends the closures of exactly this resource or prefix, and lists othe
 still overlap it. For example, opening orders/42 doesn't end a closure of the prefix orders/. You
 need the right `force`.
 
-Opening a single resource also lets its job run again, if that is done or has used its attempts.
+If a single resource has no closure, opening it lets its job run again, if that is done or has used
+its attempts. So the end of maintenance repeats no job.
 The command never ends a lock-delay, because the old holder may still write. It lists the
 resources that are still done, or that a delay keeps closed.
 
@@ -36,7 +37,7 @@ script or a repeated call never opens names whose old holders may still work.
   kunci open orders/ --prefix   after `kunci close orders/ --prefix`
   kunci open --all              after a restore; also opens the locks held in the backup
   kunci open --all --cell eu    the same after the restore of the cell eu
-  kunci open nightly-report     let a job run again in this period";
+  kunci open nightly-report     let the next start run a job that is done";
 
 /// `kunci open`.
 #[derive(Debug, Args)]
@@ -228,13 +229,12 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
         // A cell that confirms a change has the earlier ones too.
         unconfirmed_cells = opened.unconfirmed_cells;
     }
-    if let (ResourceScope::Resource(resource), None) = (scope, only)
+    // A call that has ended a closure was meant for that, and not for a job that is done.
+    if let (ResourceScope::Resource(resource), None, true) = (scope, only, already)
         && !(spares_restores && DelayedNames::find(calls, scope).await.has_restored())
     {
-        match calls.open_resource(resource).await {
-            Ok(opened) => (already, job) = (already && opened.already, opened.job),
-            Err(error) => not_done.push(as_not_done(error, already)?),
-        }
+        let opened = calls.open_resource(resource).await?;
+        (already, job) = (opened.already, opened.job);
     }
     let delayed = DelayedNames::find(calls, scope).await;
     let mut body = OpenedJson {
@@ -253,15 +253,6 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
         body.open_restored(calls).await?;
     }
     Ok(body)
-}
-
-/// The reason to report if a resource's cell can't be reached after a closure has ended. As an error, it would give the exit code
-/// which says that nothing was applied.
-fn as_not_done(error: Error, is_unchanged: bool) -> Result<String, Error> {
-    if is_unchanged || Failure::from(error.clone()).exit != Exit::Unavailable {
-        return Err(error);
-    }
-    Ok(format!("a job that is done couldn't be opened ({error})"))
 }
 
 fn scope_of(closure: &ClosureBody) -> Option<ResourceScope> {

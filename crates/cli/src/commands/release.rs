@@ -23,9 +23,12 @@ pub(crate) struct ReleaseArgs {
     pub(crate) resource: String,
     #[command(flatten)]
     pub(crate) proof: ProofArgs,
-    /// Record that the job is done, after an acquire with --every or --at-least. Without this, its run has failed.
+    /// Record that the job is done, after an acquire with --cron, --every or --at-least. Without this, its run has failed.
     #[arg(long, conflicts_with = "at_least")]
     pub(crate) done: bool,
+    /// Why the job's run has failed, such as 'exit code 3'. `kunci jobs show` prints it.
+    #[arg(long, conflicts_with_all = ["done", "at_least"], value_name = "TEXT")]
+    pub(crate) cause: Option<String>,
     /// Keep the resource closed until this long after the grant. If the
     /// duration exceeds the policy's closeMsMax, the release is refused. `kunci open` opens the resource early.
     #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
@@ -41,10 +44,11 @@ pub(crate) async fn run(args: &ReleaseArgs, output: &Output) -> Result<Exit, Fai
     let (resource, proof) = (names::resource(&args.resource)?, args.proof.read(&args.resource)?);
     let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
     let releasing = async {
-        match args.at_least {
-            Some(at_least) => calls.release_and_stay_closed(resource, proof, at_least).await,
-            None if args.done => calls.release_as_done(resource, proof).await,
-            None => calls.release(resource, proof).await,
+        match (args.at_least, &args.cause) {
+            (Some(at_least), _) => calls.release_and_stay_closed(resource, proof, at_least).await,
+            (None, Some(cause)) => calls.release_as_failed(resource, proof, cause).await,
+            (None, None) if args.done => calls.release_as_done(resource, proof).await,
+            (None, None) => calls.release(resource, proof).await,
         }
     };
     let body = explain_delay(&calls, retry_timeout, output, releasing).await?;

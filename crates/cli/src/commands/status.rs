@@ -56,6 +56,7 @@ fn state_card(resource: &str, body: &StatusBody) -> String {
         let is_closed = status.lock_delay_ms.is_some() || status.closure.is_some();
         let state = match (status.done, is_closed) {
             (true, _) => "done",
+            (false, true) if status.paused => "paused after a failed run",
             (false, true) => "closed",
             (false, false) => "free",
         };

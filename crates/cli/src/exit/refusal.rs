@@ -63,7 +63,10 @@ fn fix(code: Code) -> Option<&'static str> {
         Code::Held | Code::WaitersAhead => "use --wait to queue for it",
         Code::LockDelay => "use --wait to get it once the delay is over",
         Code::Closed => "use --wait to get it once it is open",
-        Code::AttemptsUsed => "`kunci open RESOURCE` gives it new attempts",
+        Code::AttemptsUsed => "`kunci jobs show RESOURCE` says why, and --again runs it once more",
+        Code::OtherSchedule => {
+            "give two different jobs two names; if you are changing the schedule, this ends once all machines have the new one"
+        }
         Code::OtherMode => "`kunci status` and `kunci queue` show who uses it so",
         Code::TimedOut => "use a longer --wait",
         Code::Cancelled => "ask again with a new request id",

@@ -4,71 +4,127 @@ use crate::exit::Failure;
 use crate::text::duration::{as_ms, human, parse, parse_positive};
 use clap::Args;
 use kunci_api::wire::Problem;
-use kunci_types::{LockSet, Schedule, ScheduleError};
+use kunci_client::unstable::host;
+use kunci_server::calendar::ParsedCalendar;
+use kunci_types::{JobError, JobFields, JobOptions, LockSet, Schedule};
 use std::time::Duration;
 
-/// How often a job is to succeed. Without any option, the lock is no job.
+/// When a job is to succeed. Without any option, the lock is no job.
 #[derive(Debug, Args)]
 pub(crate) struct JobArgs {
-    /// Make this a job that succeeds once in each period, such as 10m or 1d, however many machines start it.
+    /// Make this a job that succeeds once for each time of a crontab's line, such as '0 5 * * *', however many machines start it.
+    #[arg(long, value_name = "TIMES")]
+    cron: Option<String>,
+    /// With --cron: its time zone, such as Europe/Berlin. Default: CRON_TZ, TZ, or this machine's.
+    #[arg(long, value_name = "ZONE")]
+    tz: Option<String>,
+    /// Make this a job that succeeds once in each period, such as 10m or 1d. It is for timers that have no calendar.
     #[arg(long, value_parser = parse_period, value_name = "PERIOD")]
     every: Option<Duration>,
-    /// With --every: how many runs a period may have. Default: 3.
-    #[arg(long, value_name = "N")]
-    attempts: Option<u64>,
     /// Make this a job that stays done until this long after the grant of its successful run.
     #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
     at_least: Option<Duration>,
+    /// How many runs a job may have for one scheduled time, or in one period. Default: 3.
+    #[arg(long, value_name = "N")]
+    attempts: Option<u64>,
+    /// The pause after a job's failed run. Default: 10s after the first and 1m after others, or a tenth of the period if that is less.
+    #[arg(long, value_parser = parse, value_name = "DURATION")]
+    retry_after: Option<Duration>,
+    /// Run the job now, even if it is done or has used its attempts. Its schedule stays as it is.
+    #[arg(long)]
+    again: bool,
 }
 
 impl JobArgs {
     pub(crate) fn is_job(&self) -> bool {
-        self.every.is_some() || self.at_least.is_some()
+        self.cron.is_some() || self.every.is_some() || self.at_least.is_some()
     }
 
-    /// The job's schedule; `None` if the lock is no job.
-    pub(crate) fn schedule(&self, locks: &LockSet) -> Result<Option<Schedule>, Failure> {
-        let schedule = Schedule::new(locks, self.every.map(as_ms), self.attempts, self.at_least.map(as_ms));
-        schedule.map_err(|error| {
-            Failure::usage(match error {
-                ScheduleError::Both => {
-                    "--every and --at-least both say how long the job stays done: keep only --every".to_owned()
-                }
-                ScheduleError::AttemptsWithoutPeriod => {
-                    "--attempts counts the runs of a period: add --every, such as --every 1d, and leave out any --at-least"
-                        .to_owned()
-                }
-                ScheduleError::Attempts(found) => {
-                    format!("--attempts is {found}, expected 1 to {}", Schedule::ATTEMPTS_MAX)
-                }
-                ScheduleError::NotExclusive => {
-                    "a job has one holder, or every machine would run it: leave out --shared and --permits"
-                        .to_owned()
-                }
-                ScheduleError::NoPeriod | ScheduleError::NoTime | ScheduleError::Resources(_) | ScheduleError::Pool => error.to_string(),
-            })
-        })
+    /// The job's options; `None` if the lock is no job.
+    pub(crate) fn options(&self, locks: &LockSet) -> Result<Option<JobOptions>, Failure> {
+        let tz = match (&self.cron, &self.tz) {
+            (Some(_), None) => Some(own_zone()?),
+            (_, given) => given.clone(),
+        };
+        let fields = JobFields {
+            cron: self.cron.as_deref(),
+            tz: tz.as_deref(),
+            every_ms: self.every.map(as_ms),
+            at_least_ms: self.at_least.map(as_ms),
+            attempts: self.attempts,
+            retry_after_ms: self.retry_after.map(as_ms),
+            is_again: self.again,
+            has_terminal: self.every.is_some() && host::has_terminal(),
+        };
+        let options = JobOptions::new(locks, fields).map_err(|error| Failure::usage(self.explain(error)))?;
+        if let Some(calendar) = options.as_ref().and_then(|options| options.schedule.calendar()) {
+            let now_ms = as_ms(kunci_process::since_1970());
+            ParsedCalendar::parse(calendar).and_then(|parsed| parsed.occurrence_at(now_ms)).map_err(
+                |bad| {
+                    let is_own_zone = bad.field == "tz" && self.tz.is_none();
+                    let flag = if is_own_zone {
+                        "this machine's zone can't be used, so give --tz".to_owned()
+                    } else {
+                        format!("--{}", bad.field)
+                    };
+                    Failure::usage(format!("{flag}: {bad}"))
+                },
+            )?;
+        }
+        Ok(options)
     }
 
-    /// The message if the policy has refused this schedule; `None` if the refusal is about another option.
-    pub(crate) fn beyond_policy(schedule: Schedule, problem: &Problem) -> Option<String> {
+    fn explain(&self, error: JobError) -> String {
+        match error {
+            JobError::SeveralSchedules => {
+                let kept = if self.cron.is_some() { "--cron" } else { "--every" };
+                format!("a job has one of --cron, --every and --at-least: keep only {kept}")
+            }
+            JobError::NoSchedule => {
+                "--attempts, --retry-after and --again are options of a job: add its --cron, --every or --at-least".to_owned()
+            }
+            JobError::TzWithoutCron => "--tz is the zone of a calendar: add --cron, or leave --tz out".to_owned(),
+            JobError::Attempts(found) => format!("--attempts is {found}, expected 1 to {}", JobOptions::ATTEMPTS_MAX),
+            JobError::NotExclusive => {
+                "a job has one holder, or every machine would run it: leave out --shared and --permits".to_owned()
+            }
+            JobError::LongCron(_)
+            | JobError::LongTz(_)
+            | JobError::NoPeriod
+            | JobError::NoTime
+            | JobError::Resources(_)
+            | JobError::Pool => error.to_string(),
+        }
+    }
+
+    /// The message if the policy has refused an option of a job; `None` if the refusal is about another option.
+    pub(crate) fn beyond_policy(problem: &Problem) -> Option<String> {
         let flag = match problem.field.as_deref()? {
-            "everyMs" | "every" => "--every",
-            "atLeastMs" | "at_least" => "--at-least",
+            "everyMs" => "--every",
+            "atLeastMs" => "--at-least",
+            "retryAfterMs" => "--retry-after",
             _ => return None,
         };
-        let (found, max) = (human(schedule.as_ms()), human(problem.max_ms?));
+        let (found, max) = (human(problem.found_ms?), human(problem.max_ms?));
         Some(format!(
             "{flag} is {found}, expected at most {max}: use less, or raise closeMsMax with `kunci policy`"
         ))
     }
 }
 
+/// The zone in which cron reads a line on this machine. cronie takes it from the crontab's `CRON_TZ`, which its commands inherit.
+fn own_zone() -> Result<String, Failure> {
+    let of_crontab = std::env::var("CRON_TZ").ok().filter(|zone| !zone.is_empty());
+    of_crontab
+        .map_or_else(host::time_zone, Ok)
+        .map_err(|error| Failure::usage(format!("--tz is needed: {error}")))
+}
+
 /// Reads a job's period. Other durations take `M` for minutes, but here it would be meant as months.
 fn parse_period(text: &str) -> Result<Duration, String> {
     let unit = text.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == ' ');
     if unit == "M" || unit.to_ascii_lowercase().starts_with("mo") {
-        return Err(format!("`{text}` is no period: write 30d for a month, or 1m for a minute"));
+        return Err(format!("`{text}` is no period: write --cron @monthly for a month, or 1m for a minute"));
     }
     match parse(text).map_err(|error| error.to_string())? {
         period if as_ms(period) < Schedule::PERIOD_MS_MIN => Err(format!(

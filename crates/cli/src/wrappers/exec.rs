@@ -14,6 +14,7 @@ pub(crate) use args::ExecArgs;
 use super::{cannot_start, warn_without_proc};
 use crate::cluster::environment;
 use crate::exit::{Exit, Failure};
+use crate::flags::WaitArguments;
 use crate::output::Output;
 use crate::text::names;
 pub(crate) use help::AFTER_HELP;
@@ -32,14 +33,26 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
         GraceSettings::new(args.ttl, args.grace).map_err(|error| Failure::usage(error.to_string()))?;
     let target = args.cluster.target()?.for_locks(args.lock.best_effort);
     let locks = args.lock.locks()?;
-    let schedule = args.job.schedule(&locks)?;
-    is_there(args)?;
+    let job = args.job.options(&locks)?;
+    // A job's record is to show a missing command, so such a job asks for its lock all the same. It doesn't stand by.
+    let missing = match is_there(args) {
+        Err(failure) if job.is_none() => return Err(failure.and("the lock wasn't asked for")),
+        found => found.err(),
+    };
+    let wait = if missing.is_some() { WaitArguments::Try } else { args.wait() };
     warn_without_proc(output);
     let options = args.fence_postgres.then(|| fence_postgres::inherited(&locks)).transpose()?;
     let signals = AllSignals::catch().map_err(|error| {
         Failure::new(Exit::Unavailable, format!("catch signals: {error}; nothing was started"))
     })?;
-    let lock = match taking::take(args, &locks, schedule, &target, settings, &signals, output).await {
+    let taken = taking::take(args, &locks, (job, wait), &target, settings, &signals, output).await;
+    if let Some(failure) = missing {
+        if let Ok(lock) = taken {
+            lock.give_back_as_failed(&format!("its command couldn't be started: {failure}"), output).await;
+        }
+        return Err(failure);
+    }
+    let lock = match taken {
         Ok(lock) => lock,
         Err(NotTaken::Interrupted(signal)) => return Ok(Exit::Signal(signal.as_raw())),
         Err(NotTaken::Refused(failure)) => return refused(args, &locks, failure, output),
@@ -51,7 +64,7 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
         let options = fence_postgres::options(&existing, first, lock.held().token().get());
         environment.set(fence_postgres::VARIABLE, options);
     }
-    let (command, signal_to, is_job) = (&args.command, args.signal_to, schedule.is_some());
+    let (command, signal_to, is_job) = (&args.command, args.signal_to, args.job.is_job());
     match (LockedCommand { command, environment, settings, signals, signal_to, is_job, output })
         .run(lock)
         .await
@@ -73,19 +86,17 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
     }
 }
 
-/// Refuses a command that a shell couldn't start either, before the server is asked for the lock.
+/// Refuses a command that a shell couldn't start either.
 fn is_there(args: &ExecArgs) -> Result<(), Failure> {
     let Some(command) = args.command.first() else { return Err(Failure::usage("name a command after --")) };
     match look_up(command, std::env::var_os("PATH").as_deref()) {
         CommandLookup::Executable => Ok(()),
-        CommandLookup::NotExecutable => Err(Failure::new(
-            Exit::NotExecutable,
-            format!("{} can't be executed; the lock wasn't asked for", command.display()),
-        )),
-        CommandLookup::Nothing => Err(Failure::new(
-            Exit::NotFound,
-            format!("{} isn't there; the lock wasn't asked for", command.display()),
-        )),
+        CommandLookup::NotExecutable => {
+            Err(Failure::new(Exit::NotExecutable, format!("{} can't be executed", command.display())))
+        }
+        CommandLookup::Nothing => {
+            Err(Failure::new(Exit::NotFound, format!("{} isn't there", command.display())))
+        }
     }
 }
 
@@ -100,8 +111,9 @@ fn refused(args: &ExecArgs, locks: &LockSet, failure: Failure, output: &Output) 
     if is_skipped {
         // cron mails any output, and a job that is done is nothing to report.
         if !args.job.is_job() || output.reaches_terminal() {
-            let until = opens_at(&failure).map(|at| format!(", and can run again at about {at:.0}"));
-            let until = until.unwrap_or_default();
+            let until = opens_at(&failure).map(|at| format!("; its next run can begin at about {at:.0}"));
+            let again = if args.job.is_job() { ", and --again repeats it now" } else { "" };
+            let until = until.map(|until| until + again).unwrap_or_default();
             output.message(&format!("{resources}: {failure}; the command was skipped{until}"));
         }
         return Ok(Exit::Done);
@@ -130,6 +142,7 @@ fn not_acquired(failure: &Failure) -> Exit {
                 | Code::Closed
                 | Code::WaitersAhead
                 | Code::AttemptsUsed
+                | Code::OtherSchedule
                 | Code::Cancelled
                 | Code::LeaseEnded,
             ) => Exit::Busy,

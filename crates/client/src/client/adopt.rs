@@ -41,7 +41,14 @@ impl Client {
         let adopting = async {
             let (decision, sent_at, cell) = until_closed(context, || context.send_to_owner(&request)).await?;
             let time = renew::lease_time(&decision.expect(Decision::renewed)?, sent_at);
-            let lease = GrantedLease { locks, lease_id, grant_token, epoch: token, session: None };
+            let lease = GrantedLease {
+                locks,
+                lease_id,
+                grant_token,
+                epoch: token,
+                session: None,
+                scheduled_at: None,
+            };
             HeldLock::keep(context, &cell, context.owner.clone(), lease, timing, time)
         };
         report_to_hooks(context, &resource, Box::pin(adopting)).await

@@ -18,6 +18,8 @@ pub(crate) struct GrantedLease {
     /// The token that the holder sends to a fence.
     pub(crate) epoch: FencingToken,
     pub(crate) session: Option<Arc<Session>>,
+    /// The scheduled time of a job's run.
+    pub(crate) scheduled_at: Option<Box<str>>,
 }
 
 impl GrantedLease {
@@ -35,6 +37,7 @@ impl GrantedLease {
             grant_token: token(grant.fencing_token)?,
             epoch: token(grant.fence_epoch.unwrap_or(grant.fencing_token))?,
             session: None,
+            scheduled_at: grant.scheduled_at.as_deref().map(Box::from),
         })
     }
 
@@ -87,7 +90,14 @@ mod tests {
                 let token = FencingToken::presented(number * step).unwrap();
                 let locks = LockSet::one(ResourceName::parse("r").unwrap(), LockMode::Shared);
                 let (lease_id, epoch) = (LeaseId::from_bytes([0; 16]), FencingToken::presented(1).unwrap());
-                let lease = GrantedLease { locks, lease_id, grant_token: token, epoch, session: None };
+                let lease = GrantedLease {
+                    locks,
+                    lease_id,
+                    grant_token: token,
+                    epoch,
+                    session: None,
+                    scheduled_at: None,
+                };
                 tenths[lease.jitter() as usize * 10 / 1_001] += 1;
             }
             assert!(tenths.iter().all(|count| (80..=120).contains(count)), "{tenths:?} in steps of {step}");

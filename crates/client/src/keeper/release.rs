@@ -13,7 +13,7 @@ use crate::retry::route::OneCell;
 use crate::session::Session;
 use kunci_api::wire::{Code, Proof, parse_lease_id};
 use kunci_process::{Moment, sleep};
-use kunci_types::CloseFor;
+use kunci_types::{CloseFor, Reason};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ use std::time::Duration;
 const REPEAT_EVERY: Duration = Duration::from_secs(1);
 
 /// What a release says besides that the lease is over.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum ReleaseKind {
     Plain,
     /// The resource stays closed until this long after the grant.
@@ -30,6 +30,8 @@ pub(crate) enum ReleaseKind {
     JobDone {
         deadline: Moment,
     },
+    /// The run of a job has failed for this cause.
+    JobFailed(Reason),
 }
 
 /// Releases a lease for its holder. If the policy refuses to keep the resource closed, the lease is released
@@ -47,9 +49,11 @@ pub(crate) async fn release_for_holder(
         let then = if lease.session.is_some() { "the client goes on trying" } else { "its lease runs out" };
         tracing::warn!(resource = %lease.resource, %error, "a lock wasn't released; {then}");
     };
-    match release_with(links, lease, kind).await {
+    match release_with(links, lease, &kind).await {
         Err(refused) if !matches!(kind, ReleaseKind::Plain) && *refused.kind() == ErrorKind::Invalid => {
-            release(links, lease).await.inspect_err(warn).and(Err(refused))
+            let released = release(links, lease).await.inspect_err(warn);
+            // A cause is only a note.
+            if matches!(kind, ReleaseKind::JobFailed(_)) { released } else { released.and(Err(refused)) }
         }
         released => released.inspect_err(warn),
     }
@@ -57,23 +61,18 @@ pub(crate) async fn release_for_holder(
 
 /// Releases a lease; for 5 s at most.
 pub(crate) async fn release(links: &Links, lease: &LeaseNames) -> Result<(), Error> {
-    release_with(links, lease, ReleaseKind::Plain).await
+    release_with(links, lease, &ReleaseKind::Plain).await
 }
 
-async fn release_with(links: &Links, lease: &LeaseNames, kind: ReleaseKind) -> Result<(), Error> {
-    let (close, deadline) = match kind {
-        ReleaseKind::Plain => (None, None),
-        ReleaseKind::StaysClosed(close) => (Some(close), None),
-        ReleaseKind::JobDone { deadline } => (Some(JOB_DONE), Some(deadline)),
+async fn release_with(links: &Links, lease: &LeaseNames, kind: &ReleaseKind) -> Result<(), Error> {
+    let request = release_request(lease, kind);
+    let decided = match kind {
+        ReleaseKind::JobDone { deadline } => send_until(&mut OneCell(links), &request, *deadline).await,
+        _ => send_briefly(&mut OneCell(links), &request).await,
     };
-    let request = release_request(lease, close);
-    let decided = match deadline {
-        Some(deadline) => send_until(&mut OneCell(links), &request, deadline).await,
-        None => send_briefly(&mut OneCell(links), &request).await,
-    };
-    // The caller of a refused `close` releases the lease without it.
-    let is_refused_close = close.is_some() && decided.as_ref().is_ok_and(is_invalid);
-    if !is_refused_close && !decided.as_ref().is_ok_and(is_settled) {
+    // The caller of a refused option releases the lease without it.
+    let is_refused_option = !matches!(kind, ReleaseKind::Plain) && decided.as_ref().is_ok_and(is_invalid);
+    if !is_refused_option && !decided.as_ref().is_ok_and(is_settled) {
         repeat_in_session(links, lease.session.as_ref(), request);
     }
     match decided? {
@@ -86,15 +85,21 @@ async fn release_with(links: &Links, lease: &LeaseNames, kind: ReleaseKind) -> R
     }
 }
 
-fn release_request(lease: &LeaseNames, close: Option<CloseFor>) -> Request {
+fn release_request(lease: &LeaseNames, kind: &ReleaseKind) -> Request {
+    let (close, cause) = match kind {
+        ReleaseKind::Plain => (None, None),
+        ReleaseKind::StaysClosed(close) => (Some(*close), None),
+        ReleaseKind::JobDone { .. } => (Some(JOB_DONE), None),
+        ReleaseKind::JobFailed(cause) => (None, Some(cause.clone())),
+    };
     let (proof, session) =
         (Proof::LeaseId(lease.lease_id), lease.session.as_ref().map(|session| session.proof));
-    Request::Release { resource: lease.resource.clone(), proof, close, session }
+    Request::Release { resource: lease.resource.clone(), proof, close, cause, session }
 }
 
 /// Releases a lease in the background if it is in a session. Any other lease expires.
 pub(crate) fn release_if_in_session(links: &Links, lease: &LeaseNames) {
-    repeat_in_session(links, lease.session.as_ref(), release_request(lease, None));
+    repeat_in_session(links, lease.session.as_ref(), release_request(lease, &ReleaseKind::Plain));
 }
 
 /// Whether a release or a cancel with this answer needn't be sent again.
@@ -151,14 +156,14 @@ async fn ask_owner(session: &Session, request: &Request) -> Option<Decision> {
     cells.ask_owner(request).await.ok()
 }
 
-/// The release that has to follow an answer: of the grant that a cancel returned, or without a `close` that was refused.
+/// The release that has to follow an answer: of the grant that a cancel returned, or without an option that was refused.
 fn next_request(request: &Request, decision: &Decision, session: &Arc<Session>) -> Option<Request> {
     let (resource, lease_id) = match (request, decision) {
         (Request::Cancel { resource, .. }, Decision::Granted(grant)) => {
             (resource, parse_lease_id(&grant.lease_id).ok()?)
         }
-        (Request::Release { resource, proof: Proof::LeaseId(lease_id), close: Some(_), .. }, _)
-            if is_invalid(decision) =>
+        (Request::Release { resource, proof: Proof::LeaseId(lease_id), close, cause, .. }, _)
+            if is_invalid(decision) && (close.is_some() || cause.is_some()) =>
         {
             (resource, *lease_id)
         }
@@ -166,6 +171,6 @@ fn next_request(request: &Request, decision: &Decision, session: &Arc<Session>) 
     };
     Some(release_request(
         &LeaseNames { resource: resource.clone(), lease_id, session: Some(session.clone()) },
-        None,
+        &ReleaseKind::Plain,
     ))
 }

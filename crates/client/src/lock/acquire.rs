@@ -29,7 +29,7 @@ use kunci_api::wire::GrantBody;
 use kunci_api::wire::native::WaitFor;
 use kunci_process::Moment;
 use kunci_process::{sleep, timeout};
-use kunci_types::{LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Schedule, Ttl};
+use kunci_types::{JobOptions, LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Ttl};
 use open::DecidedAcquire;
 use std::pin::pin;
 use std::sync::Arc;
@@ -82,7 +82,7 @@ pub(crate) struct LockSpec {
     pub(crate) has_ttl: bool,
     pub(crate) wait: Wait,
     /// What makes the acquire the start of a job.
-    pub(crate) schedule: Option<Schedule>,
+    pub(crate) job: Option<Box<JobOptions>>,
     pub(crate) lock_delay: Duration,
     pub(crate) metadata: Option<Metadata>,
 }
@@ -345,7 +345,7 @@ impl<'a> AcquireLoop<'a> {
         match (self.wanted.wait, refused.kind()) {
             (Wait::Try, _) => false,
             // At feature level 8, the policy's longest wait is over. But a standby leaves when the server says so.
-            (Wait::NoLimit, ErrorKind::TimedOut) => self.wanted.schedule.is_none(),
+            (Wait::NoLimit, ErrorKind::TimedOut) => self.wanted.job.is_none(),
             // The lease was granted while no connection was up, and has ended since.
             (_, ErrorKind::LeaseEnded(_)) => true,
             // The request was dropped while no connection was up. A cancel that reaches a waiting request isn't a repeated answer.
@@ -366,7 +366,7 @@ impl<'a> AcquireLoop<'a> {
                 wait: wait.for_request(),
                 lock_delay: LockDelay::from_ms(as_ms(self.wanted.lock_delay)),
                 metadata: self.wanted.metadata.clone(),
-                schedule: self.wanted.schedule,
+                job: self.wanted.job.clone(),
             },
             session.map(|session| session.proof),
         )

@@ -158,6 +158,12 @@ impl HeldLock {
         Ok(Ok(Self { key, lease, owner, ttl, shared, orders, is_released: false, has_failed_check }))
     }
 
+    /// For a run of [`LockRequest::cron`](crate::LockRequest::cron): its scheduled time in RFC 3339, with the offset of its zone, such as
+    /// `2027-03-15T05:00:00+01:00`. Every attempt gets the same text, so it serves as an idempotency key.
+    pub fn scheduled_at(&self) -> Option<&str> {
+        self.lease.scheduled_at.as_deref()
+    }
+
     /// The locked resource; of several, the first by name.
     pub fn resource(&self) -> &ResourceName {
         self.lease.locks.first()
@@ -337,6 +343,11 @@ impl HeldLock {
     pub(crate) async fn release_as_done(self) -> Result<(), Error> {
         let (deadline, job) = (self.shared.facts().deadline, self.resource().clone());
         self.end(ReleaseKind::JobDone { deadline }).await.map_err(|cause| cause.unrecorded(&job))
+    }
+
+    /// Releases the lock of a job's run as a failure with this cause.
+    pub(crate) async fn release_as_failed(self, cause: &str) -> Result<(), Error> {
+        self.end(kunci_types::Reason::clipped(cause).map_or(ReleaseKind::Plain, ReleaseKind::JobFailed)).await
     }
 
     /// Transfers the lock to another holder, ahead of the queue, under a new lease id and a larger grant token.

@@ -6,8 +6,8 @@ use crate::lease::timing::Timing;
 use crate::lock::acquire::{self, LockSpec, Wait};
 use crate::lock::held::HeldLock;
 use kunci_types::{
-    InvalidPermits, InvalidText, LockMode, LockSet, Metadata, Owner, Permits, RequestId, ResourceName,
-    Schedule,
+    InvalidPermits, InvalidText, JobOptions, LockMode, LockSet, Metadata, Owner, Permits, RequestId,
+    ResourceName,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +58,7 @@ struct Options {
     lock_delay: Duration,
     metadata: Option<String>,
     request_id: Option<String>,
-    schedule: Option<Schedule>,
+    job: Option<Box<JobOptions>>,
 }
 
 impl Options {
@@ -85,7 +85,7 @@ impl Options {
             timing: timing.map_err(Error::invalid)?,
             has_ttl: self.ttl.is_some(),
             wait,
-            schedule: self.schedule,
+            job: self.job.clone(),
             lock_delay: self.lock_delay,
             metadata: self.metadata.as_deref().map(Metadata::parse).transpose().map_err(Error::invalid)?,
             request_id: self
@@ -259,8 +259,8 @@ impl LockRequest {
         acquire::acquire(&self.context, &self.spec_without_wait()?).await
     }
 
-    pub(crate) fn schedule(mut self, schedule: Option<Schedule>) -> Self {
-        self.options.schedule = schedule;
+    pub(crate) fn job(mut self, job: Option<JobOptions>) -> Self {
+        self.options.job = job.map(Box::new);
         self
     }
 

@@ -9,7 +9,7 @@ use kunci_api::wire::{
     RenewRequest, Renewed, SessionProof, SessionRequest, SessionTokensRequest, TransferArguments,
 };
 use kunci_types::{
-    CloseFor, LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Schedule, Ttl, Wait,
+    CloseFor, JobOptions, LockDelay, LockSet, Metadata, Owner, Reason, RequestId, ResourceName, Ttl, Wait,
 };
 use std::time::Duration;
 
@@ -34,6 +34,8 @@ pub(crate) enum Request {
         proof: Proof,
         /// How long after the grant the resource stays closed. Any time says that the run of a job has succeeded.
         close: Option<CloseFor>,
+        /// Why the run of a job has failed.
+        cause: Option<Reason>,
         /// The lease's session, if its holder releases it.
         session: Option<SessionProof>,
     },
@@ -71,7 +73,7 @@ pub struct AcquireOne {
     /// A note that is shown with the lock.
     pub metadata: Option<Metadata>,
     /// What makes it the start of a job.
-    pub schedule: Option<Schedule>,
+    pub job: Option<Box<JobOptions>>,
 }
 
 impl Request {
@@ -166,13 +168,13 @@ impl Request {
                 request_id: Some(acquire.request_id),
                 owner: Some(acquire.owner),
                 lock_delay: acquire.lock_delay,
-                schedule: acquire.schedule,
+                job: acquire.job,
             }),
             Self::Renew(Renewed { resource: key, proof: Proof::LeaseId(lease_id), ttl }) => {
                 native::Request::Renew { key, lease_id, ttl }
             }
-            Self::Release { resource: key, proof, close, .. } => {
-                native::Request::Release { key, proof, close_for: close }
+            Self::Release { resource: key, proof, close, cause, .. } => {
+                native::Request::Release { key, proof, close_for: close, cause }
             }
             Self::Transfer(transfer) => native::Request::Transfer(transfer),
             Self::Cancel { resource: key, cancelled: Cancelled { owner, request_id } } => {
@@ -194,8 +196,9 @@ impl Request {
                 HttpCall::post(post(&renewed.resource, "renew"), &RenewRequest::from(renewed))
                     .outlasting_silence()
             }
-            Self::Release { resource, proof, close, session } => {
-                let release = ReleaseArguments { proof: proof.clone(), close_for: *close };
+            Self::Release { resource, proof, close, cause, session } => {
+                let release =
+                    ReleaseArguments { proof: proof.clone(), close_for: *close, cause: cause.clone() };
                 HttpCall::post(
                     post(resource, "release"),
                     &ReleaseRequest::from(&release).in_session(session.as_ref()),
@@ -233,7 +236,7 @@ impl AcquireOne {
             wait,
             lock_delay: self.lock_delay,
             metadata: self.metadata.clone(),
-            schedule: self.schedule,
+            job: self.job.clone(),
         };
         let waits = match wait {
             Wait::Try => Duration::ZERO,

@@ -190,6 +190,7 @@ impl Table {
             revision: None,
             lost_count: None,
             end_age_ms: None,
+            scheduled_at: None,
         }))
     }
 

@@ -194,7 +194,9 @@ impl LockTable {
         let records = self.store.records();
         let ended = records.outcomes.iter().filter_map(|outcome| match outcome.end {
             RequestEnd::Lease { token, .. } => Some(token),
-            RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::Session(_) => None,
+            RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::JobDone | RequestEnd::Session(_) => {
+                None
+            }
         });
         let largest = records.all_holdings().map(|holding| holding.token).chain(ended).max();
         let revision = self.head.revision.get().saturating_sub(by).max(largest.map_or(0, FencingToken::get));

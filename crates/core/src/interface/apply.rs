@@ -39,6 +39,7 @@ impl LockTable {
     /// such as expiries, up to [`DUE_PER_ENTRY_MAX`](crate::DUE_PER_ENTRY_MAX). The other commands follow in order of arrival.
     pub fn apply(&mut self, entry: &Entry) -> AppliedEntry {
         self.head.now = self.head.now.max(entry.now);
+        self.read_clock(&entry.commands);
         let due_max = due_max_of(&entry.commands, self.feature_level()).min(self.due_max);
         let mut effects = Effects::with_capacity(entry.commands.len(), due_max);
         let commands = entry.commands.iter().enumerate();
@@ -104,6 +105,8 @@ impl LockTable {
             Command::Session(command) => {
                 Reply::Session(self.session_command(effects, command, origin.address))
             }
+            // The entry has taken its readings first.
+            Command::SetClock(_) => Reply::SetClock,
             Command::TakeOver => self.take_over(),
             Command::SetPolicy(set) => Reply::SetPolicy(self.set_policy(effects, set)),
             Command::RaiseRevision(raise) => Reply::RaiseRevision(self.raise_revision(effects, raise)),
@@ -139,6 +142,7 @@ fn comes_before_time(command: &Command) -> bool {
         | Command::Close(_)
         | Command::Open(_)
         | Command::RemoveJob(_)
+        | Command::SetClock(_)
         | Command::SetPolicy(_)
         | Command::RaiseFeatureLevel(_)
         | Command::Merge(_)

@@ -77,7 +77,9 @@ impl LockTable {
         let mut table = Self::of(head, without_logins(&self.access), RecordStore::default());
         let records = self.store.records();
         records.all_holdings().for_each(|holding| table.put_holding(&self.delay_of_holding(holding)));
-        records.jobs_from("").for_each(|job| table.store.put_job(job.restored(self.now())));
+        records
+            .jobs_from("")
+            .for_each(|job| table.store.put_job(job.restored(self.now(), self.feature_level())));
         for key in records.all_keys() {
             // A counter goes on at the new revision at least. So a later restore is ahead with its counters too, whatever its backup.
             let behind =

@@ -38,13 +38,15 @@ const ENTRY_FORMAT: u8 = 9;
 const ENTRY_FORMAT_WITH_ORIGINS: u8 = 8;
 /// The format of entries without known origins. Such an entry always uses it, so that equal entries have equal bytes.
 const ENTRY_FORMAT_WITHOUT_ORIGINS: u8 = 7;
-/// The format of snapshots with closed ranges or the note of a backup. They come first, and then a snapshot of one of the other formats.
-pub const SNAPSHOT_FORMAT: u8 = 13;
+/// The format of snapshots with the agreed time of day. That comes first, and then a snapshot of one of the other formats.
+pub const SNAPSHOT_FORMAT: u8 = 14;
+/// The format of snapshots with closed ranges or the note of a backup. They come first, and then a snapshot of one of the formats below.
+pub(crate) const SNAPSHOT_FORMAT_WITH_RECOVERY: u8 = 13;
 /// The format of snapshots with the state of live moves. That comes first, and then a snapshot of one of the formats below.
 pub(crate) const SNAPSHOT_FORMAT_WITH_MOVES: u8 = 12;
 /// The format of snapshots with imports. They come first, and then a snapshot of one of the formats below.
 pub(crate) const SNAPSHOT_FORMAT_WITH_IMPORTS: u8 = 11;
-/// The format of snapshots with a time of day. That comes first, and then a snapshot of one of the formats below.
+/// The format of snapshots with the time of day of Redis clients. That comes first, and then a snapshot of one of the formats below.
 pub(crate) const SNAPSHOT_FORMAT_WITH_TIME_OF_DAY: u8 = 10;
 /// The format of a cell's snapshots.
 pub(crate) const SNAPSHOT_FORMAT_OF_CELL: u8 = 9;

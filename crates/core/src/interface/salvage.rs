@@ -172,6 +172,7 @@ impl UnappliedBounds {
             | Command::Close(_)
             | Command::Open(_)
             | Command::RemoveJob(_)
+            | Command::SetClock(_)
             | Command::TakeOver
             | Command::RaiseFeatureLevel(_) => {}
         }

@@ -8,7 +8,7 @@ pub use restore::Restore;
 
 use crate::interface::codec::access::write_change;
 use crate::interface::codec::cell::write_federation;
-use crate::interface::codec::head::write_head;
+use crate::interface::codec::head::{write_clock, write_head};
 use crate::interface::codec::import::write_imports;
 use crate::interface::codec::job::write_job;
 use crate::interface::codec::key_record::{write_key, write_session};
@@ -19,8 +19,9 @@ use crate::interface::codec::session::write_native_session;
 use crate::interface::codec::znode::{write_tree_session, write_znode};
 use crate::interface::codec::{
     ByteWriter, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_OF_CELL, SNAPSHOT_FORMAT_WITH_IMPORTS,
-    SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_MOVES, SNAPSHOT_FORMAT_WITH_SESSIONS,
-    SNAPSHOT_FORMAT_WITH_TIME_OF_DAY, SNAPSHOT_FORMAT_WITH_ZNODES, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
+    SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_MOVES, SNAPSHOT_FORMAT_WITH_RECOVERY,
+    SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITH_TIME_OF_DAY, SNAPSHOT_FORMAT_WITH_ZNODES,
+    SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
 };
 use crate::records::access::{AccessState, changes_of};
 use crate::records::feature_level::FeatureLevel;
@@ -136,8 +137,12 @@ impl Snapshot {
     /// The state's bytes in chunks. Equal states have equal chunks, and each chunk can be read on its own.
     pub fn chunks(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
         let mut head = chunk(HEAD);
-        if RecoveryState::is_in(&self.head) {
+        if let Some(clock) = self.head.clock {
             head.u8(SNAPSHOT_FORMAT);
+            write_clock(&mut head, clock);
+        }
+        if RecoveryState::is_in(&self.head) {
+            head.u8(SNAPSHOT_FORMAT_WITH_RECOVERY);
             RecoveryState::write(&mut head, &self.head);
         }
         if *self.head.migrations != Migrations::default() {

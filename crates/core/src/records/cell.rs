@@ -87,7 +87,7 @@ impl CellCommand {
             Self::GiveUp(..) | Self::Inherit(..) | Self::JoinInPlace(..) | Self::NoteBackup(_) => {
                 FeatureLevel::RECOVERY
             }
-            Self::Migrate(MigrationCommand::Receive(part)) if part.has_jobs() => FeatureLevel::JOBS,
+            Self::Migrate(MigrationCommand::Receive(part)) => part.feature_level(),
             Self::Migrate(MigrationCommand::Rejoin(..)) => FeatureLevel::REJOINING,
             Self::Migrate(_) | Self::Leave | Self::Retire => FeatureLevel::LIVE_MOVES,
             Self::Join(_, report) | Self::Learn(report)

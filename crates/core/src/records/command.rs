@@ -13,6 +13,7 @@ use crate::records::merge::Merge;
 use crate::records::request_key::RequestKey;
 use crate::records::session::{SessionClaim, SessionCommand};
 use alloc::boxed::Box;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use kunci_types::{
     Attempt, Caller, CallerName, CloseFor, ClosureId, ClusterPolicy, FencingToken, LeaseId, LockDelay,
@@ -43,6 +44,8 @@ pub enum Command {
     Open(OpenResources),
     /// Remove the record of a job.
     RemoveJob(ResourceName),
+    /// Tell the table the time of day that a majority has reached, in ms since 1970.
+    SetClock(u64),
     /// Read and change keys or znodes, or begin, extend or end one of their sessions.
     Keys(AskKeys),
     /// Begin, keep or end a native session.
@@ -95,12 +98,25 @@ impl Command {
         }
     }
 
+    /// The reading of the time of day that it brings along, in ms since 1970.
+    pub(crate) fn time_of_day_ms(&self) -> Option<u64> {
+        if let Self::Acquire(Acquire { job: Some(start), .. }) = self {
+            return Some(start.time_of_day_ms);
+        }
+        if let Self::Release(Release { report: Some(report), .. }) = self {
+            return Some(report.time_of_day_ms);
+        }
+        if let Self::SetClock(ms) = self { Some(*ms) } else { None }
+    }
+
     /// The feature level at which every member knows this command.
     pub fn feature_level(&self) -> FeatureLevel {
         match self {
+            Self::SetClock(_) | Self::Release(Release { report: Some(_), .. }) => FeatureLevel::SCHEDULES,
+            Self::Acquire(Acquire { job: Some(start), .. }) => start.feature_level(),
             Self::Acquire(Acquire { lasts: LeaseLasts::UntilReleased, .. }) => FeatureLevel::LASTING_LEASES,
             Self::Acquire(acquire) if acquire.locks.is_of_pool() => FeatureLevel::POOLS,
-            Self::Acquire(Acquire { job: Some(_), .. }) | Self::RemoveJob(_) => FeatureLevel::JOBS,
+            Self::RemoveJob(_) => FeatureLevel::JOBS,
             Self::ForceRelease(ForceRelease { handover: Handover::AfterHolder, .. })
             | Self::Session(SessionCommand::Force { handover: Handover::AfterHolder, .. }) => {
                 FeatureLevel::HANDOVER
@@ -157,7 +173,7 @@ pub struct Acquire {
     /// Whether the lease needs renewals.
     pub lasts: LeaseLasts,
     /// What makes it the start of a job. Its locks are exclusive then.
-    pub job: Option<JobStart>,
+    pub job: Option<Arc<JobStart>>,
     /// What to do when the resource isn't free.
     pub wait: Wait,
     /// How long the resource stays closed should this lease expire or be forced.
@@ -263,6 +279,17 @@ pub struct Release {
     pub close_for: Option<CloseFor>,
     /// The lease's session, if its holder sends the release. Any other release counts as a loss of the session.
     pub session: Option<SessionClaim>,
+    /// From feature level 10, a release with a closing time or a cause has this.
+    pub report: Option<Box<ReleaseReport>>,
+}
+
+/// When a lease was released, and why the run of a job has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReleaseReport {
+    /// The time that the wall clocks of a majority have reached, in ms since 1970.
+    pub time_of_day_ms: u64,
+    /// In the holder's words, such as `exit code 3`.
+    pub cause: Option<Reason>,
 }
 
 /// End a lease, and grant its resources to another owner, ahead of any waiters. A transfer with the same lease id, recipient and

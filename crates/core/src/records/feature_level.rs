@@ -79,11 +79,14 @@ impl FeatureLevel {
     /// A log entry has the tickets of its writes to keys, and the master that sentinels name doesn't follow the leader.
     pub const TICKETS: Self = Self(9);
 
+    /// Jobs have calendars, pauses and a history, and learn no schedule. Standbys and closing times end by the time of day.
+    pub const SCHEDULES: Self = Self(10);
+
     /// The lowest level at which a leader serves. It raises a lower one when it takes over, so only the lock table, which replays
     /// stored logs, has rules for the levels below.
     pub const LOWEST_SERVED: Self = Self(8);
     /// The highest level that this release knows.
-    pub const NEWEST: Self = Self(9);
+    pub const NEWEST: Self = Self(10);
 
     /// The level with this number.
     pub const fn new(number: u32) -> Self {

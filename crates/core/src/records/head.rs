@@ -1,5 +1,6 @@
 //! The state other than holdings, requests and access rules: single values, and work that spans several entries.
 
+use crate::records::clock::AgreedClock;
 use crate::records::closure_map::ClosureMap;
 use crate::records::feature_level::FeatureLevel;
 use crate::records::federation::Federation;
@@ -31,7 +32,9 @@ pub(crate) struct Head {
     pub(crate) policy_revision: Revision,
     /// Whether there has been a native session. Snapshots before format 7 store it as their format.
     pub(crate) has_had_sessions: bool,
-    /// The last time of day that a client was given.
+    /// Set from the first start of a job or closing time at feature level 10.
+    pub(crate) clock: Option<AgreedClock>,
+    /// The last time of day that a Redis client was given.
     pub(crate) time_of_day: Option<TimeOfDay>,
     pub(crate) imports: Arc<Imports>,
     pub(crate) migrations: Arc<Migrations>,

@@ -33,8 +33,29 @@ pub(crate) enum HoldingKind {
     /// The lease expired or was forced, and its holder may still be at work. After a forced release it can also cover the rest of
     /// the lease's time: see `rules/forced`.
     LockDelay,
-    /// The holder released the lease and asked that its resources stay closed, or a restore has ended it.
-    StaysClosed,
+    /// The holder released the lease and asked that its resources stay closed, or a restore has ended it. From feature level 10, a
+    /// release also says at which time of day that is over, in ms since 1970.
+    StaysClosed(Option<u64>),
+    /// The lease was a failed run of a job, whose next attempt has to wait. It has a time of day as [`Self::StaysClosed`] does.
+    Pause(Option<u64>),
+}
+
+impl HoldingKind {
+    /// The time of day at which the holding ends, unless cluster time ends it first.
+    pub(crate) const fn day_end_ms(self) -> Option<u64> {
+        match self {
+            Self::StaysClosed(end_ms) | Self::Pause(end_ms) => end_ms,
+            Self::Lease(_) | Self::LockDelay => None,
+        }
+    }
+
+    pub(crate) const fn without_day_end(self) -> Self {
+        match self {
+            Self::StaysClosed(_) => Self::StaysClosed(None),
+            Self::Pause(_) => Self::Pause(None),
+            Self::Lease(_) | Self::LockDelay => self,
+        }
+    }
 }
 
 /// The state of a lease that is current.
@@ -84,7 +105,7 @@ impl Holding {
     pub(crate) fn lease(&self) -> Option<Lease> {
         match self.kind {
             HoldingKind::Lease(lease) => Some(lease),
-            HoldingKind::LockDelay | HoldingKind::StaysClosed => None,
+            HoldingKind::LockDelay | HoldingKind::StaysClosed(_) | HoldingKind::Pause(_) => None,
         }
     }
 
@@ -95,7 +116,15 @@ impl Holding {
 
     /// Whether it is the delay that a holder has asked for with its release.
     pub(crate) fn is_released(&self) -> bool {
-        self.kind == HoldingKind::StaysClosed && self.terms.ttl != ENDED_BY_RESTORE
+        self.stays_closed() && self.terms.ttl != ENDED_BY_RESTORE
+    }
+
+    pub(crate) fn stays_closed(&self) -> bool {
+        matches!(self.kind, HoldingKind::StaysClosed(_))
+    }
+
+    pub(crate) fn is_pause(&self) -> bool {
+        matches!(self.kind, HoldingKind::Pause(_))
     }
 
     /// The session of a current lease.
@@ -122,6 +151,7 @@ impl Holding {
             ttl_ms: lease.ttl.as_ms(),
             repeated,
             session: None,
+            scheduled: None,
             chosen: self.terms.locks.chosen_members().cloned(),
         }
     }
@@ -201,11 +231,6 @@ impl Holdings {
     /// The fence epoch that all its current leases have.
     pub(crate) fn fence_epoch(&self) -> Option<FencingToken> {
         self.iter().rev().find_map(Holding::lease).map(|lease| lease.fence_epoch)
-    }
-
-    /// When the last of them ends.
-    pub(crate) fn last_end(&self) -> ClusterTime {
-        self.others().values().fold(self.oldest.until, |last, holding| last.max(holding.until))
     }
 
     /// Its oldest lease, as reported to refused clients.

@@ -4,6 +4,7 @@
 //! begins where the last one ended. The last part makes the target the owner. In both cells the records of a name are *frozen*
 //! while the cell doesn't serve it: no request sees them, and time doesn't end them.
 
+use crate::records::feature_level::FeatureLevel;
 use crate::records::federation::{CellNumber, ClusterId, Federation, Shard};
 use crate::records::holding::{Holding, HoldingKind};
 use crate::records::key::record::{KeyEnd, KeyRecord};
@@ -141,9 +142,14 @@ pub(crate) enum ShardRecord {
 }
 
 impl ShardPart {
-    /// A standby comes with its job.
-    pub(crate) fn has_jobs(&self) -> bool {
-        self.records.iter().any(|record| matches!(record, ShardRecord::Job(_)))
+    /// The lowest feature level that knows all its records. A standby comes with its job.
+    pub(crate) fn feature_level(&self) -> FeatureLevel {
+        let levels = self.records.iter().filter_map(|record| match record {
+            ShardRecord::Job(job) => Some(job.feature_level()),
+            ShardRecord::Holding(delay) => delay.kind.day_end_ms().map(|_| FeatureLevel::SCHEDULES),
+            ShardRecord::Waiter(_) | ShardRecord::Key(_) | ShardRecord::Znode(_) => None,
+        });
+        levels.max().unwrap_or(FeatureLevel::LIVE_MOVES)
     }
 
     /// The same part with all times so much later that none lies before the source's start. Only their distances from `now`

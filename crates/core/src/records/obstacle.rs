@@ -17,6 +17,8 @@ pub enum Obstacle {
         /// Whether all these leases were released by their holders, who so have finished their work.
         is_released: bool,
     },
+    /// The run of its job has failed, and the next attempt may begin in this many ms.
+    Pause { remaining_ms: u64 },
     /// Nobody holds it, but earlier requests wait for it, such as one that also needs another resource.
     WaitersAhead {
         /// How many requests wait.
@@ -98,7 +100,7 @@ pub enum OverLimit {
         /// The fixed limit, which isn't part of the policy.
         max: u64,
     },
-    /// The bytes of leases, delays, waiters, keys and outcomes.
+    /// The bytes of leases, delays, waiters, keys, jobs and outcomes.
     StateBytes {
         /// The policy's limit.
         max: u64,

@@ -6,6 +6,7 @@
 mod queue;
 
 use crate::records::fingerprint::RetryFingerprint;
+use crate::records::job::JobRefusal;
 use crate::records::past::PastTime;
 use crate::records::repeated::Repeated;
 use crate::records::reply::acquire::AcquireRefusal;
@@ -46,6 +47,8 @@ pub(crate) enum RequestEnd {
     },
     TimedOut,
     Cancelled,
+    /// It stood by until its job was done. Decided anew, its retry could begin the next period of a job whose run was long.
+    JobDone,
     /// The request began a native session, which is over.
     Session(SessionEnd),
 }
@@ -57,6 +60,7 @@ impl RequestEnd {
             Self::Lease { how, token, .. } => AcquireRefusal::LeaseEnded { how, token },
             Self::TimedOut => AcquireRefusal::TimedOut(repeated),
             Self::Cancelled => AcquireRefusal::Cancelled(repeated),
+            Self::JobDone => AcquireRefusal::Job(JobRefusal::Done { again_in_ms: 0 }),
             Self::Session(how) => AcquireRefusal::Session(SessionFault::Ended(how)),
         }
     }
@@ -137,7 +141,7 @@ impl OutcomeRecord {
         match self.end {
             RequestEnd::Lease { how, token, .. } => (at, Some(token), how != LeaseEnd::Expired),
             RequestEnd::Session(how) => (at, None, how != SessionEnd::Expired),
-            RequestEnd::TimedOut | RequestEnd::Cancelled => (at, None, false),
+            RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::JobDone => (at, None, false),
         }
     }
 

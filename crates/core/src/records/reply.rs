@@ -78,6 +78,7 @@ pub enum Reply {
     Close(CloseReply),
     Open(OpenReply),
     RemoveJob(crate::records::job::RemoveJobReply),
+    SetClock,
     /// To a request about keys.
     Keys(Result<KeyReply, KeyRefusal>),
     /// To a command about native sessions.

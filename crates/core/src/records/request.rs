@@ -1,6 +1,7 @@
 //! The record of a request that waits or holds: what makes a retried acquire act once.
 
 use crate::records::fingerprint::RetryFingerprint;
+use crate::records::job::JobStart;
 use crate::records::request_key::RequestKey;
 use alloc::boxed::Box;
 use kunci_types::{
@@ -76,11 +77,30 @@ pub(crate) struct Waiter {
     pub(crate) role: WaiterRole,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum WaiterRole {
     Plain,
     /// The start of a job. Its lease is a run, and it leaves when the job is done.
-    Standby,
+    Standby {
+        /// Feature level 9 doesn't keep it.
+        start: Option<alloc::sync::Arc<JobStart>>,
+        /// The time of day at which it gives up, unless cluster time ends its wait first. In ms since 1970.
+        ends_ms: Option<u64>,
+    },
+}
+
+impl WaiterRole {
+    pub(crate) const fn is_standby(&self) -> bool {
+        matches!(self, Self::Standby { .. })
+    }
+
+    pub(crate) const fn start(&self) -> Option<&alloc::sync::Arc<JobStart>> {
+        if let Self::Standby { start, .. } = self { start.as_ref() } else { None }
+    }
+
+    pub(crate) const fn day_end_ms(&self) -> Option<u64> {
+        if let Self::Standby { ends_ms, .. } = self { *ends_ms } else { None }
+    }
 }
 
 /// Whether a client that lost its call can come back with the request id.

@@ -8,9 +8,10 @@
 //! only if its value grows beyond that.
 
 use crate::records::feature_level::FeatureLevel;
+use crate::records::job::{EndedRun, Job, JobStart};
 use crate::records::request::LeaseTerms;
 use crate::records::znode::{Znode, ZnodeClaim};
-use kunci_types::{CallerName, KeyValue, Owner, ResourceName};
+use kunci_types::{CallerName, KeyValue, Owner, ResourceName, Schedule};
 
 /// The record of an ended request, or of a cancel whose request hasn't arrived, plus the usage counter of its network.
 pub(crate) const OUTCOME_BYTES: u64 = 128;
@@ -34,6 +35,10 @@ const KEY_BYTES: u64 = 896;
 const ZNODE_BYTES: u64 = 512;
 /// A job and its places in the indexes, without texts.
 const JOB_BYTES: u64 = 896;
+/// One run in the history of a job, without texts.
+const RUN_BYTES: u64 = 160;
+/// The start that a standby keeps, and its place in the index of ends by the time of day, without texts.
+const START_BYTES: u64 = 320;
 /// How often a name may be stored: in the record, in its namespace's usage counter, and in an index key left by an earlier
 /// record.
 const NAME_COPIES: u64 = 3;
@@ -79,9 +84,24 @@ pub(crate) fn of_key(name: &ResourceName) -> u64 {
     KEY_BYTES + (KeyValue::BYTES_MAX + Owner::BYTES_MAX + CallerName::BYTES_MAX) as u64 + of_name(name)
 }
 
-/// The record of a job, with the longest owners of its three runs.
-pub(crate) fn of_job(name: &ResourceName) -> u64 {
-    JOB_BYTES + 3 * Owner::BYTES_MAX as u64 + of_name(name)
+/// The record of a job, with the longest owners of its current run, last success and last failure. Its history counts as it grows. A
+/// run needs no room for that, because its lease has counted more.
+pub(crate) fn of_job(job: &Job) -> u64 {
+    let of_cause = |ended: &EndedRun| ended.cause.as_ref().map_or(0, |cause| cause.as_str().len() as u64);
+    let of_run = |ended: &EndedRun| RUN_BYTES + ended.run.owner.as_str().len() as u64 + of_cause(ended);
+    let history: u64 = job.history.iter().flat_map(|runs| runs.iter()).map(of_run).sum();
+    let texts =
+        of_schedule(&job.schedule) + job.last_failure.as_ref().map_or(0, of_cause) + of_name(&job.name);
+    JOB_BYTES + 3 * Owner::BYTES_MAX as u64 + history + texts
+}
+
+/// What a standby adds to [`of_waiter`] from feature level 10.
+pub(crate) fn of_start(start: &JobStart) -> u64 {
+    START_BYTES + of_schedule(&start.options.schedule)
+}
+
+fn of_schedule(schedule: &Schedule) -> u64 {
+    schedule.calendar().map_or(0, |calendar| (calendar.cron().len() + calendar.tz().len()) as u64)
 }
 
 /// What a value adds to [`of_key`].

@@ -20,7 +20,7 @@ use crate::broken::broken;
 use crate::records::command::{Command, OpenResources};
 use crate::records::event::EventKind;
 use crate::records::head::ReturnPeriod;
-use crate::records::holding::Holdings;
+use crate::records::holding::{HoldingKind, Holdings};
 use crate::records::request::Attachment;
 use crate::records::request_key::RequestKey;
 use crate::records::session::{SessionClaim, SessionCommand};
@@ -49,6 +49,7 @@ impl LockTable {
             head.return_period.map(|return_period| return_period.until),
             index.waits.first_key_value().map(|((at, _), _)| *at),
             index.deadlines.next().map(|((at, _), _)| *at),
+            self.next_day_end(),
             head.closures.next_end().map(|(at, _)| at),
             head.pending_hand_off.as_ref().map(|_| head.now),
             self.access.next_end().map(|(at, _)| at),
@@ -71,6 +72,7 @@ impl LockTable {
         let (now, mut budget) = (self.now(), DueBudget::new(due_max));
         self.give_grace(&mut budget);
         self.end_return_period(effects, &mut budget);
+        self.reach_day_ends(&mut budget);
         while let Some(((at, _), terms)) = self.store.index().waits.first_key_value()
             && *at <= now
             && budget.take()
@@ -187,7 +189,11 @@ impl LockTable {
         effects.step();
         match holding.lease() {
             Some(_) => self.end_lease(effects, &holding, LeaseEnding::Expired),
-            None => self.store.set_holding(&holding.terms.locks, token, None),
+            None => {
+                let next =
+                    (holding.kind == HoldingKind::LockDelay).then(|| self.delay_after_failure(&holding));
+                self.store.set_holding(&holding.terms.locks, token, next.flatten().as_ref());
+            }
         }
         self.hand_off(effects, &holding.terms.locks)
     }
@@ -237,6 +243,7 @@ impl LockTable {
             | Command::Cell(_)
             | Command::Close(_)
             | Command::Open(OpenResources::Closure { .. })
+            | Command::SetClock(_)
             | Command::TakeOver
             | Command::SetPolicy(_)
             | Command::RaiseRevision(_)

@@ -93,7 +93,9 @@ impl LockTable {
     /// Begins the lock-delay of a forced lease whose holder has stopped, and serves the waiters.
     pub(crate) fn stop_awaiting(&mut self, effects: &mut Effects, delay: &Holding) {
         let until = self.now().plus_ms(delay.terms.lock_delay.as_ms());
-        let rest = (until > self.now()).then(|| delay.with(until, delay.kind));
+        let rest = (until > self.now())
+            .then(|| delay.with(until, delay.kind))
+            .or_else(|| self.delay_after_failure(delay));
         self.store.set_holding(&delay.terms.locks, delay.token, rest.as_ref());
         self.hand_off(effects, &delay.terms.locks);
     }
@@ -197,7 +199,7 @@ impl View<'_> {
                 Some(SessionEnding::Forced(_, until)) => until?.plus_ms(holding.terms.lock_delay.as_ms()),
                 Some(_) | None => return None,
             },
-            HoldingKind::StaysClosed => return None,
+            HoldingKind::StaysClosed(_) | HoldingKind::Pause(_) => return None,
         };
         Some(ForcedView {
             resource: resource.clone(),

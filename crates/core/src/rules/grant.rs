@@ -19,6 +19,7 @@ use crate::records::reply::{Grant, LeaseEnd, Repeated, WaitEnd};
 use crate::records::request::{LeaseTerms, RequestRecord};
 use crate::records::request_key::RequestKey;
 use crate::records::session::GrantInSession;
+use crate::rules::clock::CLOSING_MARGIN_MS;
 use crate::rules::effects::Effects;
 use crate::state::store::RequestState;
 use crate::state::table::LockTable;
@@ -37,7 +38,8 @@ pub(crate) enum LeaseBeginning<'a> {
 /// How a lease is to end.
 #[derive(Clone, Copy)]
 pub(crate) enum LeaseEnding<'a> {
-    Released(Option<CloseFor>),
+    /// With a closing time, or with the cause of a run's failure.
+    Released(Option<CloseFor>, Option<&'a Reason>),
     Expired,
     /// With a time, its holder may work until then.
     Forced(&'a Reason, Option<ClusterTime>),
@@ -48,7 +50,7 @@ pub(crate) enum LeaseEnding<'a> {
 impl LeaseEnding<'_> {
     const fn name(self) -> LeaseEnd {
         match self {
-            Self::Released(_) => LeaseEnd::Released,
+            Self::Released(..) => LeaseEnd::Released,
             Self::Expired => LeaseEnd::Expired,
             Self::Forced(..) => LeaseEnd::Forced,
             Self::Abandoned => LeaseEnd::Abandoned,
@@ -60,7 +62,10 @@ impl LeaseEnding<'_> {
 impl LockTable {
     /// A current lease as it is reported to its holder.
     pub(crate) fn grant_of(&self, holding: &Holding, repeated: Repeated) -> Grant {
-        let grant = holding.grant(self.now(), repeated);
+        let mut grant = holding.grant(self.now(), repeated);
+        if repeated == Repeated::Yes {
+            grant.scheduled = self.scheduled_time_of(holding);
+        }
         let Some(id) = holding.session() else { return grant };
         let (session, native) = self.session_in_use(id);
         let remaining_ms = self.end_of_holding(holding).ms_since(self.now());
@@ -126,10 +131,11 @@ impl LockTable {
         assert!(token.revision() <= self.head.revision, "the token {token} could be granted again");
         let holding = Holding { terms, token, until, kind: HoldingKind::Lease(lease) };
         self.enter_lease(&holding);
-        if let LeaseBeginning::Transferred(old) = beginning {
-            self.transfer_run(old, &holding);
-        }
-        self.grant_of(&holding, Repeated::No)
+        let LeaseBeginning::Transferred(old) = beginning else {
+            return self.grant_of(&holding, Repeated::No);
+        };
+        self.transfer_run(old, &holding);
+        Grant { scheduled: self.scheduled_time_of(&holding), ..self.grant_of(&holding, Repeated::No) }
     }
 
     /// Adds a new lease to the store, with the record of its request.
@@ -182,9 +188,14 @@ impl LockTable {
     ) {
         let (now, token, terms) = (self.now(), holding.token, &holding.terms);
         let how = ending.name();
-        let close_for = if let LeaseEnding::Released(close_for) = ending { close_for } else { None };
-        let run = self.end_run(holding, how, close_for);
-        let delay = delay_after(holding, ending, run.and_then(|run| run.done_until), now);
+        let (close_for, cause) = match ending {
+            LeaseEnding::Released(close_for, cause) => (close_for, cause),
+            LeaseEnding::Forced(reason, _) => (None, Some(reason)),
+            LeaseEnding::Expired | LeaseEnding::Abandoned | LeaseEnding::Transferred(_) => (None, None),
+        };
+        let run = self.end_run(holding, how, close_for, cause);
+        let delay = self.delay_after(holding, ending, run.and_then(|run| run.done_until));
+        let delay = delay.or_else(|| run.and_then(|_| self.delay_after_failure(holding)));
         if matches!(ending, LeaseEnding::Expired | LeaseEnding::Forced(..)) {
             let closed_until = delay.as_ref().map_or(now, |delay| delay.until);
             assert!(
@@ -193,8 +204,9 @@ impl LockTable {
             );
         }
         let change = match ending {
-            LeaseEnding::Released(_) => {
-                let closed_ms = delay.as_ref().map(|delay| delay.until.ms_since(now));
+            LeaseEnding::Released(..) => {
+                let closed_ms =
+                    delay.as_ref().filter(|delay| !delay.is_pause()).map(|delay| delay.until.ms_since(now));
                 ResourceChange::Released { token, closed_ms, run: run.map(|run| run.outcome) }
             }
             LeaseEnding::Expired => {
@@ -224,36 +236,42 @@ impl LockTable {
             self.store.count_again(&terms.request);
         }
     }
-}
 
-/// The delay that keeps a lease's resources closed after its end: its lock-delay if the holder may still be working, or the time
-/// that its release asks for, or for which its job is done.
-fn delay_after(
-    holding: &Holding,
-    ending: LeaseEnding<'_>,
-    done_until: Option<ClusterTime>,
-    now: ClusterTime,
-) -> Option<Holding> {
-    let (until, kind) = match ending {
-        LeaseEnding::Expired | LeaseEnding::Forced(_, None) => {
-            (now.plus_ms(holding.terms.lock_delay.as_ms()), HoldingKind::LockDelay)
-        }
-        LeaseEnding::Forced(_, Some(until)) => {
-            #[cfg(kunci_inject)]
-            let until = if crate::injected::is(crate::injected::Bug::ForcedPassesEarly) {
-                now.plus_ms(until.ms_since(now) / 4)
-            } else {
-                until
-            };
-            (until.max(now).plus_ms(holding.terms.lock_delay.as_ms()), HoldingKind::LockDelay)
-        }
-        LeaseEnding::Released(close_for) => {
-            let asked = PastTime(holding.current().granted_at).plus_ms(close_for?.as_ms());
-            (done_until.map_or(asked, |until| until.max(asked)), HoldingKind::StaysClosed)
-        }
-        LeaseEnding::Abandoned | LeaseEnding::Transferred(_) => return None,
-    };
-    #[cfg(kunci_inject)]
-    let until = crate::injected::records::end_of_delay(holding, now, until);
-    (until > now).then(|| holding.with(until, kind))
+    /// The delay that keeps a lease's resources closed after its end: its lock-delay if the holder may still be working, or the time
+    /// that its release asks for, or for which its job is done.
+    fn delay_after(
+        &self,
+        holding: &Holding,
+        ending: LeaseEnding<'_>,
+        done_until: Option<ClusterTime>,
+    ) -> Option<Holding> {
+        let now = self.now();
+        let (until, kind) = match ending {
+            LeaseEnding::Expired | LeaseEnding::Forced(_, None) => {
+                (now.plus_ms(holding.terms.lock_delay.as_ms()), HoldingKind::LockDelay)
+            }
+            LeaseEnding::Forced(_, Some(until)) => {
+                #[cfg(kunci_inject)]
+                let until = if crate::injected::is(crate::injected::Bug::ForcedPassesEarly) {
+                    now.plus_ms(until.ms_since(now) / 4)
+                } else {
+                    until
+                };
+                (until.max(now).plus_ms(holding.terms.lock_delay.as_ms()), HoldingKind::LockDelay)
+            }
+            LeaseEnding::Released(close_for, _) => {
+                let missed_ms = self.head.clock.map_or(0, |clock| clock.missed_since_ms(holding.token));
+                let asked = PastTime(holding.current().granted_at)
+                    .plus_ms(close_for?.as_ms().saturating_sub(missed_ms));
+                let until = done_until.map_or(asked, |until| until.max(asked));
+                let end_ms =
+                    self.head.clock.map(|clock| clock.ms_at(until).saturating_add(CLOSING_MARGIN_MS));
+                (until, HoldingKind::StaysClosed(end_ms))
+            }
+            LeaseEnding::Abandoned | LeaseEnding::Transferred(_) => return None,
+        };
+        #[cfg(kunci_inject)]
+        let until = crate::injected::records::end_of_delay(holding, now, until);
+        (until > now).then(|| holding.with(until, kind))
+    }
 }

@@ -112,11 +112,10 @@ impl LockTable {
             let beginning = LeaseBeginning::Acquired { attempt, waited_since: Some(waiter.since) };
             assert!(waiter.until > self.now(), "a waiter for {resource} is granted after its wait is over");
             let asked = (waiter.terms.lease_id, waiter.terms.locks.mode(), waiter.terms.session);
-            let job = (waiter.role == WaiterRole::Standby).then(|| waiter.terms.locks.first().clone());
             let unleased = self.unleased_members(&waiter.terms.locks);
-            let grant = self.begin_lease(effects, self.terms_in_turn(waiter.terms), beginning);
-            if let Some(job) = job {
-                self.begin_run(&job, grant.token);
+            let mut grant = self.begin_lease(effects, self.terms_in_turn(waiter.terms), beginning);
+            if let WaiterRole::Standby { start, .. } = waiter.role {
+                self.begin_run(resource, start.as_deref(), &mut grant);
             }
             assert!(
                 (grant.lease_id, grant.mode, grant.session.map(|session| session.id)) == asked,

@@ -4,6 +4,7 @@
 //! that takes everything it can still leaves room for new ones.
 
 use crate::records::feature_level::FeatureLevel;
+use crate::records::job::Job;
 use crate::records::outcome::NamespaceBucket;
 use crate::records::reply::OverLimit;
 use crate::records::request::LeaseTerms;
@@ -169,12 +170,8 @@ impl LockTable {
         self.check_bytes(slice::from_ref(terms.locks.first()), terms.source, bytes)
     }
 
-    pub(crate) fn check_room_for_job(
-        &self,
-        name: &ResourceName,
-        source: Option<ClientNetwork>,
-    ) -> Result<(), OverLimit> {
-        self.check_bytes(slice::from_ref(name), source, state_bytes::of_job(name))
+    pub(crate) fn check_room_for_job(&self, job: &Job) -> Result<(), OverLimit> {
+        self.check_bytes(slice::from_ref(&job.name), job.source, state_bytes::of_job(job))
     }
 
     fn check_bytes(

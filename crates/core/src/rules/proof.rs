@@ -43,9 +43,10 @@ impl LockTable {
             Some(RequestEnd::Lease { how, .. }) => NotHolder::Ended(how),
             // The wait for a forced holder can outlast the retry window.
             None if self.forced_lease(resource, proof).is_some() => NotHolder::Ended(LeaseEnd::Forced),
-            Some(RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::Session(_)) | None => {
-                NotHolder::UnknownLease
-            }
+            Some(
+                RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::JobDone | RequestEnd::Session(_),
+            )
+            | None => NotHolder::UnknownLease,
         }
     }
 }

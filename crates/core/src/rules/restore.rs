@@ -165,5 +165,5 @@ fn closed(locks: LockSet, owner: &Owner, ttl: Ttl, token: FencingToken, until: C
         source: None,
         address: None,
     };
-    Holding { terms: Arc::new(terms), token, until, kind: HoldingKind::StaysClosed }
+    Holding { terms: Arc::new(terms), token, until, kind: HoldingKind::StaysClosed(None) }
 }

@@ -1,7 +1,7 @@
 //! The status of resources and queues, as clients see it. It shows no lease id or request id.
 
 use crate::records::closure::{ClosureView, RESTORE_CLOSURE};
-use crate::records::holding::{Holding, HoldingKind, Holdings};
+use crate::records::holding::{Holding, Holdings};
 use crate::records::key::ViewOf;
 use crate::records::occupants::Occupants;
 use crate::records::past::PastTime;
@@ -37,6 +37,8 @@ pub struct ResourceStatus {
     pub lock_delay_ms: Option<u64>,
     /// Whether only releases keep it closed for that time, as a job's success does.
     pub is_done: bool,
+    /// Whether that time is the pause of a job after a failed run.
+    pub is_paused: bool,
     /// The first closure that covers it.
     pub closure: Option<ClosureView>,
     /// How many requests wait.
@@ -289,7 +291,8 @@ impl View<'_> {
         };
         let holder = holdings.iter().find_map(|holding| self.held_view(holding));
         ResourceStatus {
-            lock_delay_ms: holder.is_none().then(|| holdings.last_end().ms_since(self.now())),
+            lock_delay_ms: holder.is_none().then(|| self.delay_ms(holdings)),
+            is_paused: holdings.oldest().is_pause(),
             is_done: holdings.iter().all(Holding::is_released),
             holder,
             holder_count: holdings.lease_count(),
@@ -306,13 +309,12 @@ impl View<'_> {
         resource: &ResourceName,
         holdings: &Holdings,
     ) -> Option<ClosureView> {
-        let is_of_restore =
-            |holding: &Holding| holding.kind == HoldingKind::StaysClosed && !holding.is_released();
+        let is_of_restore = |holding: &Holding| holding.stays_closed() && !holding.is_released();
         holdings.iter().all(is_of_restore).then(|| ClosureView {
             id: ClosureId::from_log(RESTORE_CLOSURE),
             scope: ResourceScope::Resource(resource.clone()),
             reason: Reason::from_log("held in the restored backup"),
-            remaining_ms: Some(holdings.last_end().ms_since(self.now())),
+            remaining_ms: Some(self.delay_ms(holdings)),
         })
     }
 

@@ -172,13 +172,18 @@ impl View<'_> {
         else {
             return Obstacle::WaitersAhead { queue_length };
         };
-        self.holder_of(occupants, queue_length).map_or_else(
-            || Obstacle::LockDelay {
-                remaining_ms: occupants.holdings().map_or(now, Holdings::last_end).ms_since(now),
-                is_released: occupants.holdings().is_some_and(|all| all.iter().all(Holding::is_released)),
-            },
-            Obstacle::Held,
-        )
+        if let Some(held_by) = self.holder_of(occupants, queue_length) {
+            return Obstacle::Held(held_by);
+        }
+        let delays = occupants.holdings();
+        let remaining_ms = delays.map_or(0, |delays| self.delay_ms(delays));
+        if delays.is_some_and(|delays| delays.oldest().is_pause()) {
+            return Obstacle::Pause { remaining_ms };
+        }
+        Obstacle::LockDelay {
+            remaining_ms,
+            is_released: delays.is_some_and(|all| all.iter().all(Holding::is_released)),
+        }
     }
 
     /// The key or the oldest lease, as reported to refused clients.

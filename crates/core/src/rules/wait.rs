@@ -1,6 +1,7 @@
 //! Ends or detaches a waiter without a grant. The caller must then serve its queues, since it may have blocked later waiters.
 
 use crate::records::event::{ResourceChange, Span, SpanOf};
+use crate::records::feature_level::FeatureLevel;
 use crate::records::head::ReturnPeriod;
 use crate::records::job::JobRefusal;
 use crate::records::outcome::{OutcomeRecord, RequestEnd};
@@ -18,18 +19,19 @@ const RETURN_PERIOD_MS: u64 = 2_000;
 
 /// Why a wait ends without a grant.
 #[derive(Clone, Copy)]
-pub(crate) enum WaitFailure {
+pub(crate) enum WaitFailure<'a> {
     TimedOut,
     Cancelled,
     Dropped,
     SessionEnded(SessionEnd),
     /// The request is forgotten, so that another cell can take it.
     Moving,
-    /// A standby has nothing left to do. It is forgotten, so its retry is decided by how the job stands then.
-    Job(JobRefusal),
+    /// A standby has nothing left to do. Unless its job is done at feature level 10, it is forgotten, so its retry is decided by how
+    /// the job stands then.
+    Job(&'a JobRefusal),
 }
 
-impl WaitFailure {
+impl WaitFailure<'_> {
     /// How time has ended a wait by `now`, if it has.
     pub(crate) fn by_time(waiter: &Waiter, now: ClusterTime) -> Option<Self> {
         (waiter.due() <= now).then_some(if waiter.until <= now { Self::TimedOut } else { Self::Dropped })
@@ -43,10 +45,13 @@ impl LockTable {
     }
 
     /// Takes a waiter out of its queues without a grant, remembers that, and answers its open call.
-    pub(crate) fn end_wait(&mut self, effects: &mut Effects, waiter: &Waiter, failure: WaitFailure) {
+    pub(crate) fn end_wait(&mut self, effects: &mut Effects, waiter: &Waiter, failure: WaitFailure<'_>) {
         let (now, terms) = (self.now(), &waiter.terms);
         let (change, how, end) = match failure {
             WaitFailure::TimedOut => (ResourceChange::TimedOut, WaitEnd::TimedOut, RequestEnd::TimedOut),
+            WaitFailure::Job(JobRefusal::Done { .. }) if self.feature_level() >= FeatureLevel::SCHEDULES => {
+                (ResourceChange::Cancelled, WaitEnd::Cancelled, RequestEnd::JobDone)
+            }
             WaitFailure::Cancelled | WaitFailure::SessionEnded(_) | WaitFailure::Job(_) => {
                 (ResourceChange::Cancelled, WaitEnd::Cancelled, RequestEnd::Cancelled)
             }
@@ -61,7 +66,11 @@ impl LockTable {
             Some(Span { ms: PastTime(waiter.since).age_ms(now), of: SpanOf::Wait(how) }),
         );
         let state = match (waiter.returnable, waiter.attempt()) {
-            _ if matches!(failure, WaitFailure::Moving | WaitFailure::Job(_)) => RequestState::Forgotten,
+            _ if matches!(failure, WaitFailure::Moving | WaitFailure::Job(_))
+                && end != RequestEnd::JobDone =>
+            {
+                RequestState::Forgotten
+            }
             (Returnable::No, None) => RequestState::Forgotten,
             (Returnable::Yes, _) | (_, Some(_)) => RequestState::Ended(OutcomeRecord::of(terms, now, end)),
         };
@@ -70,7 +79,7 @@ impl LockTable {
             let refusal = match failure {
                 WaitFailure::SessionEnded(how) => AcquireRefusal::Session(SessionFault::Ended(how)),
                 WaitFailure::Moving => AcquireRefusal::Moving,
-                WaitFailure::Job(refusal) => AcquireRefusal::Job(refusal),
+                WaitFailure::Job(refusal) => AcquireRefusal::Job(refusal.clone()),
                 WaitFailure::TimedOut | WaitFailure::Cancelled | WaitFailure::Dropped => {
                     end.refusal(Repeated::No)
                 }

@@ -52,6 +52,7 @@ impl LockTable {
             policy: ClusterPolicy { keys_without_end_max: Some(0), ..ClusterPolicy::default() },
             policy_revision: Revision::ZERO,
             has_had_sessions: false,
+            clock: None,
             time_of_day: None,
             imports: Arc::default(),
             migrations: Arc::default(),

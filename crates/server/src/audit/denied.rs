@@ -88,6 +88,7 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         Command::ChangeAccess(_) | Command::Configure(_) => (Action::Access, Subject::NONE),
         Command::Detach(_)
         | Command::Abandon(_)
+        | Command::SetClock(_)
         | Command::TakeOver
         | Command::RaiseRevision(_)
         | Command::RaiseFeatureLevel(_)

@@ -94,12 +94,15 @@ fn not_granted(refusal: &AcquireRefusal) -> Option<DenialReason> {
             Obstacle::Held(held_by) => {
                 DenialReason { token: Some(held_by.token), ..DenialReason::of(Code::Held) }
             }
-            Obstacle::LockDelay { .. } => DenialReason::of(Code::LockDelay),
+            Obstacle::LockDelay { .. } | Obstacle::Pause { .. } => DenialReason::of(Code::LockDelay),
             Obstacle::WaitersAhead { .. } => DenialReason::of(Code::WaitersAhead),
         },
         AcquireRefusal::OtherMode { .. } => DenialReason::of(Code::OtherMode),
         AcquireRefusal::TimedOut(Repeated::Yes) | AcquireRefusal::Cancelled(Repeated::Yes) => return None,
         AcquireRefusal::Job(kunci_core::job::JobRefusal::Done { .. }) => DenialReason::of(Code::Done),
+        AcquireRefusal::Job(kunci_core::job::JobRefusal::OtherSchedule { .. }) => {
+            DenialReason::of(Code::OtherSchedule)
+        }
         AcquireRefusal::Job(kunci_core::job::JobRefusal::AttemptsUsed { .. }) => {
             DenialReason::of(Code::AttemptsUsed)
         }

@@ -59,8 +59,13 @@ impl Fixture {
         let resource = name(&format!("r{}", self.index));
         let proof = Proof::LeaseId(lease(a));
         let renewal = Renewal { resource: resource.clone(), proof: proof.clone(), ttl: None };
-        let release =
-            Command::Release(Release { resource: resource.clone(), proof, close_for: None, session: None });
+        let release = Command::Release(Release {
+            resource: resource.clone(),
+            proof,
+            close_for: None,
+            session: None,
+            report: None,
+        });
         self.apply(vec![
             Command::Renew(Renew { leases: vec![renewal] }),
             acquire(&resource, a, Wait::Try),

@@ -4,8 +4,11 @@ use super::answer::{Answer, ok};
 use super::context::HandlerContext;
 use super::input::Resource;
 use crate::http_format::query::{page, parameters};
+use crate::metrics;
 use crate::service::{CallSource, JobsQuery};
 use axum::extract::RawQuery;
+use axum::response::IntoResponse as _;
+use http::header::CONTENT_TYPE;
 use kunci_api::wire::Invalid;
 #[cfg(test)]
 use kunci_api::wire::{JobRemovedBody, JobStatusBody, JobsBody};
@@ -28,7 +31,25 @@ pub(super) async fn jobs(context: HandlerContext, from: CallSource, RawQuery(que
     ok(context.service.jobs(query, &from).await)
 }
 
-/// Read the record of one job.
+/// The series of each job that the caller may read, for Prometheus. In a federation, they are those of the node's own cell.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/metrics/jobs", tag = "jobs",
+    params(("prefix" = Option<String>, Query, description = "Only names that begin with this.")),
+    responses((status = 200, description = "Prometheus' text format, version 0.0.4.", body = String, content_type = "text/plain"))
+))]
+pub(super) async fn job_series(
+    context: HandlerContext,
+    from: CallSource,
+    RawQuery(query): RawQuery,
+) -> Answer {
+    let [prefix] =
+        parameters(query.as_deref(), ["prefix"]).map_err(|invalid| context.service.refuse(invalid))?;
+    let _turn = fair::turn(fair::LargeRequest::Read).await;
+    let text = context.service.job_series(&prefix.unwrap_or_default(), &from).await?;
+    Ok(([(CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response())
+}
+
+/// Read the record of one job, with its last ten runs.
 #[cfg_attr(test, utoipa::path(
     get, path = "/jobs/{resource}", tag = "jobs",
     params(("resource" = String, Path, description = "The name of the job's resource, percent-encoded.")),

@@ -107,6 +107,7 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/locks", asked(get(locks::list)))
         .route("/locks/{resource}/history", asked(get(locks::history)))
         .route("/jobs", asked(get(jobs::jobs)))
+        .route("/metrics/jobs", asked(get(jobs::job_series)))
         .route("/sessions", asked(get(sessions::sessions)))
         .route("/sessions/{sessionId}", asked(get(sessions::session_status)))
         .route("/hot", asked(get(locks::hot)))

@@ -17,7 +17,7 @@ scrape_configs:
       - targets: [node-1:7400, node-2:7400, node-3:7400]
 ```
 
-No metric has a label for a resource, namespace, owner, client or address, so the number of series doesn't grow with the number of
+No metric of that path has a label for a resource, namespace, owner, client or address, so the number of series doesn't grow with the number of
 locks. `GET /hot` lists the locks with the longest queues ([http.md](http.md)).
 
 How to add up a metric over the nodes depends on what it counts:

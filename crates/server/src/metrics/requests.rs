@@ -125,7 +125,8 @@ impl RequestOutcome {
             | Code::Closed
             | Code::WaitersAhead
             | Code::Done
-            | Code::AttemptsUsed => Self::Refused,
+            | Code::AttemptsUsed
+            | Code::OtherSchedule => Self::Refused,
             Code::TimedOut => Self::TimedOut,
             Code::Cancelled | Code::Superseded => Self::Cancelled,
             Code::LeaseEnded | Code::NotHolder => Self::Lost,

@@ -81,9 +81,9 @@ async fn renew(
 async fn change(service: Service, peer: Peer, why: Misplaced, request: Request) -> Option<CallEnd> {
     let from = peer.source;
     let (answer, name) = match request {
-        Request::Release { key, proof, close_for } => {
+        Request::Release { key, proof, close_for, cause } => {
             service.tell_end_of_moved(&proof, None);
-            let body = json!(ReleaseRequest::from(&ReleaseArguments { proof, close_for }));
+            let body = json!(ReleaseRequest::from(&ReleaseArguments { proof, close_for, cause }));
             (service.relay(&key, "release", body, &from).await.map(Outcome::Released), key)
         }
         Request::Cancel { key, request_id, owner } => {

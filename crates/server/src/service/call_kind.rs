@@ -39,6 +39,8 @@ pub(crate) enum CallKind {
     /// End a closure, open a resource that a release has kept closed, or remove a job's record.
     Open,
     ListClosures,
+    /// Read the metrics of those jobs that the caller may read.
+    ListJobSeries,
     SearchAudit,
     ReadPolicy,
     ChangePolicy,
@@ -96,10 +98,13 @@ impl CallKind {
                 Needed::Right(AccessRight::Cluster)
             }
             Self::Backup => Needed::Right(AccessRight::Backup),
-            // Every caller may read the policy and its own rights. It sees only the closures that touch what it may read.
-            Self::ListClosures | Self::ReadPolicy | Self::WhoAmI | Self::Login | Self::Logout => {
-                Needed::AnyCaller
-            }
+            // Every caller may read the policy and its own rights. It sees only the jobs and the closures that touch what it may read.
+            Self::ListClosures
+            | Self::ListJobSeries
+            | Self::ReadPolicy
+            | Self::WhoAmI
+            | Self::Login
+            | Self::Logout => Needed::AnyCaller,
         }
     }
 
@@ -126,6 +131,7 @@ impl CallKind {
             | Self::Expiring
             | Self::Events
             | Self::ListClosures
+            | Self::ListJobSeries
             | Self::SearchAudit
             | Self::Backup
             | Self::Login => true,
@@ -179,6 +185,7 @@ impl CallKind {
             | Self::Expiring
             | Self::Events
             | Self::ListClosures
+            | Self::ListJobSeries
             | Self::SearchAudit
             | Self::ReadPolicy
             | Self::ReadCluster

@@ -45,8 +45,8 @@ pub(super) struct CellWork {
     caller: OnceLock<Weak<dyn CellCaller>>,
     /// What each live move last waited for, by the revision of its beginning.
     obstacles: Mutex<BTreeMap<Revision, Vec<ResourceName>>>,
-    /// The cells that have said that they can take jobs. A cluster's level never falls, so each is asked once.
-    fit_for_jobs: Mutex<Vec<ClusterId>>,
+    /// The cells that have said that they are at a feature level. A cluster's level never falls, so each is asked once for a level.
+    at_level: Mutex<Vec<(ClusterId, kunci_core::FeatureLevel)>>,
     /// How many revisions this leader has last reported in advance.
     reserve: AtomicU64,
 }

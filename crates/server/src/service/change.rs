@@ -5,14 +5,19 @@ use super::draw::{ATTEMPT_BYTES, ID_BYTES, RandomBlock};
 use super::session::claim_of;
 use super::{AdmittedCall, CallKind, CallSource, Refused, Service, core_proof, not_released, refusal};
 use crate::trace;
-use kunci_api::wire::{AcquireArguments, Cancelled, ReleaseArguments, SessionProof, TransferArguments};
+use kunci_api::wire::{
+    AcquireArguments, Cancelled, Invalid, ReleaseArguments, SessionProof, TransferArguments,
+};
 use kunci_core::FeatureLevel;
-use kunci_core::command::{Acquire, Cancel, Command, LeaseLasts, Release, RequestIdFrom, Transfer};
+use kunci_core::command::{
+    Acquire, Cancel, Command, LeaseLasts, Release, ReleaseReport, RequestIdFrom, Transfer,
+};
 use kunci_core::job::JobStart;
 use kunci_core::reply::NotHolder;
 use kunci_replica::Decision;
-use kunci_types::{Caller, CloseFor, RequestId, ResourceName, ResourceScope, Ttl, Wait};
+use kunci_types::{Caller, CloseFor, JobOptions, RequestId, ResourceName, ResourceScope, Ttl, Wait};
 use std::slice;
+use std::sync::Arc;
 
 /// A request that begins or ends a lease or a wait.
 #[derive(Debug)]
@@ -28,6 +33,14 @@ pub enum Change {
     Cancel(ResourceName, Cancelled),
     /// End a lease, and answer with the grant of the next one.
     Transfer(TransferArguments),
+}
+
+/// What the time of day adds to a command.
+enum Timing {
+    None,
+    Start(Arc<JobStart>),
+    /// The time of a release, in ms since 1970.
+    Report(u64),
 }
 
 impl Service {
@@ -68,11 +81,14 @@ impl Service {
         if let Some(close_for) = change.policy_check() {
             return Changed::Refused(self.check_close(close_for, &admitted).await);
         }
-        let time_of_day_ms = match self.time_of_day_for(slice::from_ref(&change)).await {
-            Ok(ms) => ms,
+        let time_of_day_ms = self.time_of_day_for(slice::from_ref(&change)).await;
+        let timing = match time_of_day_ms
+            .and_then(|ms| self.timing_of(&change, ms).map_err(|invalid| self.refuse(invalid)))
+        {
+            Ok(timing) => timing,
             Err(refused) => return change.unadmitted(&mut random).refused(refused),
         };
-        let (command, submission) = change.command(&admitted, &mut random, time_of_day_ms);
+        let (command, submission) = change.command(&admitted, &mut random, timing);
         let position = |decisions: &Vec<Decision>| match decisions.first()? {
             Decision::Granted(answer, _) => Some(answer.position.to_string()),
             Decision::Replied(answer) => Some(answer.position.to_string()),
@@ -108,7 +124,8 @@ impl Service {
             if !self.admits_at_once(&batch, kind, scopes) {
                 return Err(Box::new(change));
             }
-            let (command, submission) = change.command(&batch.admitted, &mut random, time_of_day_ms);
+            let Ok(timing) = self.timing_of(&change, time_of_day_ms) else { return Err(Box::new(change)) };
+            let (command, submission) = change.command(&batch.admitted, &mut random, timing);
             commands.push(command);
             Ok(submission)
         });
@@ -121,11 +138,19 @@ impl Service {
         submissions.into_iter().map(|submission| submission.map(&mut changed)).collect()
     }
 
-    /// The time of day, if one of these changes starts a job. Other changes never wait for it.
-    async fn time_of_day_for(&self, changes: &[Change]) -> Result<u64, Box<Refused>> {
-        let is_start =
-            |change: &Change| matches!(change, Change::Acquire(asked, ..) if asked.schedule.is_some());
-        if changes.iter().any(is_start) { self.time_of_day_ms().await } else { Ok(0) }
+    /// The time of day, if one of these changes needs it. Other changes never wait for it.
+    async fn time_of_day_for(&self, changes: &[Change]) -> Result<Option<u64>, Box<Refused>> {
+        let is_needed = changes.iter().any(|change| change.job().is_some())
+            || (changes.iter().any(Change::has_report) && self.has_schedules());
+        if is_needed { self.time_of_day_ms().await.map(Some) } else { Ok(None) }
+    }
+
+    fn timing_of(&self, change: &Change, time_of_day_ms: Option<u64>) -> Result<Timing, Invalid> {
+        Ok(match (change.job(), time_of_day_ms) {
+            (Some(options), Some(ms)) => Timing::Start(Arc::new(self.job_start(options, ms)?)),
+            (None, Some(ms)) if change.has_report() && self.has_schedules() => Timing::Report(ms),
+            _ => Timing::None,
+        })
     }
 
     /// Answers a release that only asks about its closing time. The usual answer isn't counted as a refusal.
@@ -145,6 +170,16 @@ impl Change {
     fn policy_check(&self) -> Option<CloseFor> {
         let Self::Release(_, asked, _) = self else { return None };
         asked.policy_check()
+    }
+
+    fn job(&self) -> Option<&JobOptions> {
+        let Self::Acquire(asked, ..) = self else { return None };
+        asked.job.as_deref()
+    }
+
+    /// Whether it is a release that says more than that the lease is over.
+    fn has_report(&self) -> bool {
+        matches!(self, Self::Release(_, asked, _) if asked.close_for.is_some() || asked.cause.is_some())
     }
 
     /// The kind of call, and the scopes in which it needs its right.
@@ -193,11 +228,11 @@ impl Change {
         self,
         admitted: &AdmittedCall,
         random: &mut RandomBlock,
-        time_of_day_ms: u64,
+        timing: Timing,
     ) -> (Command, Submission) {
         match self {
             Self::Acquire(
-                AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata, schedule },
+                AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata, .. },
                 drawn,
                 session,
             ) => {
@@ -215,7 +250,7 @@ impl Change {
                     request_id_from,
                     ttl,
                     lasts: LeaseLasts::ForTtl,
-                    job: schedule.map(|schedule| JobStart { schedule, time_of_day_ms }),
+                    job: if let Timing::Start(start) = timing { Some(start) } else { None },
                     wait,
                     lock_delay,
                     metadata,
@@ -227,15 +262,20 @@ impl Change {
             }
             Self::AcquireUntilReleased(asked) => {
                 let (mut command, submission) =
-                    Self::Acquire(asked, None, None).command(admitted, random, time_of_day_ms);
+                    Self::Acquire(asked, None, None).command(admitted, random, timing);
                 if let Command::Acquire(acquire) = &mut command {
                     acquire.lasts = LeaseLasts::UntilReleased;
                 }
                 (command, submission)
             }
-            Self::Release(resource, ReleaseArguments { proof, close_for }, session) => {
+            Self::Release(resource, ReleaseArguments { proof, close_for, cause }, session) => {
                 let session = session.as_ref().map(claim_of);
-                let release = Release { resource, proof: core_proof(proof, admitted), close_for, session };
+                let report = match timing {
+                    Timing::Report(time_of_day_ms) => Some(Box::new(ReleaseReport { time_of_day_ms, cause })),
+                    Timing::None | Timing::Start(_) => None,
+                };
+                let release =
+                    Release { resource, proof: core_proof(proof, admitted), close_for, session, report };
                 (Command::Release(release), Submission::Release)
             }
             Self::Cancel(resource, Cancelled { owner, request_id }) => {

@@ -1,7 +1,7 @@
 //! Turns the decisions about acquires, releases, cancels and transfers into answers, and lets a queued acquire wait for its own.
 
 use super::{AdmittedCall, CallKind, Outcome, Refused, Service, Stamped, not_released, refusal};
-use crate::{trace, wall_clock};
+use crate::{calendar, trace, wall_clock};
 use kunci_api::wire::native::GrantLine;
 use kunci_api::wire::{
     Applied, CancelBody, Code, GrantBody, Problem, QueuedBody, ReleaseBody, SessionGrant, with_lease_id_text,
@@ -221,6 +221,7 @@ impl GrantedLease {
     pub(crate) fn with_line<T>(&self, with: impl FnOnce(GrantLine<'_, ResourceName>) -> T) -> T {
         let grant = &self.answer.value;
         let joint = (!grant.mode.is_exclusive()).then_some(grant);
+        let scheduled_at = grant.scheduled.map(calendar::text_of);
         with_lease_id_text(&grant.lease_id, |lease_id| {
             with(GrantLine {
                 fencing_token: grant.token.get(),
@@ -230,6 +231,7 @@ impl GrantedLease {
                 mode: joint.map(|grant| grant.mode.name().as_str()),
                 fence_epoch: joint.map(|grant| grant.fence_epoch.get()),
                 repeated: grant.repeated == Repeated::Yes,
+                scheduled_at: scheduled_at.as_deref(),
                 resources: grant.chosen.as_deref().unwrap_or_default(),
             })
         })
@@ -244,6 +246,7 @@ impl GrantedLease {
             resources: line.resources.iter().map(ToString::to_string).collect(),
             mode: line.mode.map(str::to_owned),
             fence_epoch: line.fence_epoch,
+            scheduled_at: line.scheduled_at.map(str::to_owned),
             expires_at: Some(wall_clock::in_ms(line.remaining_ms)),
             remaining_ms: line.remaining_ms,
             request_id: line.request_id.to_owned(),

@@ -1,18 +1,21 @@
-//! The calls that show jobs and remove their records, and the count of jobs for the metrics.
+//! The calls that show jobs and remove their records, and the metrics of jobs.
 //!
 //! A job's state depends on the time of day, so no index has it. A search by state reads all jobs, in slices between which log
 //! entries are applied and other callers are served.
 
 mod body;
 mod census;
+mod series;
+mod start;
 
 pub(super) use census::JobCensus;
+pub(super) use start::Occurrences;
 
 use super::hidden::hidden_by_cell;
 use super::keys::not_done;
 use super::read::stamped;
 use super::{CallKind, CallSource, Outcome, Service};
-use body::job_body;
+use body::{ended_body, job_body};
 use kunci_api::wire::{Code, JobRemovedBody, JobStatusBody, JobsBody, Problem};
 use kunci_core::command::Command;
 use kunci_core::job::{JobView, RemoveJobReply};
@@ -100,7 +103,17 @@ impl Service {
             );
             return Err(self.refused_at(Problem::new(Code::NotFound, detail), &answered));
         };
-        Ok(stamped(&answered, |revision| JobStatusBody { job: job_body(job, time_of_day_ms), revision }))
+        let runs = job
+            .runs
+            .iter()
+            .flat_map(|runs| runs.iter())
+            .map(|ended| ended_body(ended, time_of_day_ms))
+            .collect();
+        Ok(stamped(&answered, |revision| JobStatusBody {
+            job: job_body(job, time_of_day_ms),
+            runs,
+            revision,
+        }))
     }
 
     /// Removes a job's record, which also opens the job. A missing record is no error, so that the call can be repeated.

@@ -62,8 +62,14 @@ pub(super) fn undecided(refusal: Refusal) -> Problem {
     Problem::new(code, refusal.to_string())
 }
 
-fn job(refusal: JobRefusal) -> Problem {
-    let (code, detail, again_in_ms) = match refusal {
+fn job(refusal: &JobRefusal) -> Problem {
+    let (code, detail, again_in_ms) = match *refusal {
+        JobRefusal::OtherSchedule { ref of_job, ref of_start } => {
+            let detail = format!(
+                "this start has the schedule {of_start}, but the job has just succeeded by the schedule {of_job}"
+            );
+            return Problem::new(Code::OtherSchedule, detail);
+        }
         JobRefusal::Done { again_in_ms } => (Code::Done, "the job is done".to_owned(), again_in_ms),
         JobRefusal::AttemptsUsed { attempts: 1, again_in_ms } => {
             (Code::AttemptsUsed, "the job's only attempt in this period has failed".to_owned(), again_in_ms)
@@ -83,7 +89,7 @@ pub(super) fn acquire(refusal: &AcquireRefusal, only: Option<&ResourceName>) -> 
         AcquireRefusal::Blocked { resource, by } => {
             Problem { resource: (only != Some(resource)).then(|| resource.to_string()), ..obstacle(by) }
         }
-        AcquireRefusal::Job(refusal) => job(*refusal),
+        AcquireRefusal::Job(refusal) => job(refusal),
         AcquireRefusal::OtherMode { in_force } => other_mode(*in_force),
         AcquireRefusal::TimedOut(is_repeated) => repeated(Problem::timed_out(), *is_repeated),
         AcquireRefusal::Cancelled(is_repeated) => repeated(Problem::cancelled(), *is_repeated),
@@ -123,6 +129,12 @@ pub(super) fn obstacle(by: &Obstacle) -> Problem {
         Obstacle::LockDelay { remaining_ms, is_released } => {
             let detail = format!("a lock-delay keeps the resource closed for another {remaining_ms} ms");
             let reason = (!is_released).then(|| REASON_UNRELEASED.to_owned());
+            Problem { remaining_ms: Some(*remaining_ms), reason, ..Problem::new(Code::LockDelay, detail) }
+        }
+        Obstacle::Pause { remaining_ms } => {
+            let detail =
+                format!("the job's last run has failed, and its next attempt may begin in {remaining_ms} ms");
+            let reason = Some(REASON_UNRELEASED.to_owned());
             Problem { remaining_ms: Some(*remaining_ms), reason, ..Problem::new(Code::LockDelay, detail) }
         }
         Obstacle::WaitersAhead { queue_length } => {
@@ -294,7 +306,7 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
         OverLimit::Sessions { max } => (LimitName::Sessions, "sessions", max),
         OverLimit::KeysOfSession { max } => (LimitName::KeysPerSession, "keys of the session", max),
         OverLimit::StateBytes { max } => {
-            (LimitName::StateBytes, "bytes of leases, waiters, keys and outcomes", max)
+            (LimitName::StateBytes, "bytes of leases, waiters, keys, records of jobs and outcomes", max)
         }
         OverLimit::CancelBytes { max } => {
             (LimitName::StateBytes, "bytes of cancels of requests that haven't come", max)

@@ -19,6 +19,7 @@ pub(super) fn listed(ListedResource { resource, status }: ListedResource) -> Lis
         resource: resource.to_string(),
         closure: status.closure.as_ref().map(closure_body).map(Box::new),
         lock_delay_ms: status.lock_delay_ms,
+        paused: status.is_paused,
         done: status.is_done,
         forced: status.forced.iter().map(forced).collect(),
         queue_length: status.queue_length,

@@ -28,7 +28,7 @@ impl Service {
         let forced = self.replica.local_view(|table| table.forced_lease_id(&resource, &request)).value;
         let release = |lease_id| {
             let (resource, proof) = (resource.clone(), Proof::LeaseId(lease_id));
-            Command::Release(Release { resource, proof, close_for: None, session: None })
+            Command::Release(Release { resource, proof, close_for: None, session: None, report: None })
         };
         if let Some(lease_id) = forced {
             // This lets the lock pass on.

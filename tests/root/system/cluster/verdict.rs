@@ -38,6 +38,7 @@ fn outages(code: Code) -> Vec<Outage> {
         | Code::TimedOut
         | Code::Cancelled
         | Code::Superseded
+        | Code::OtherSchedule
         | Code::LeaseEnded
         | Code::OutcomeUnknown
         // One caller, or its share of a node's connections and queues.

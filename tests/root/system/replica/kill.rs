@@ -59,6 +59,7 @@ async fn process_to_kill() {
                 proof: Proof::LeaseId(lease_id),
                 close_for: None,
                 session: None,
+                report: None,
             });
             let reply = replica.propose(release).await.unwrap().value;
             assert_eq!(reply, Reply::Release(ReleaseReply::Released(Repeated::No)));

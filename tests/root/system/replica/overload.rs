@@ -20,7 +20,13 @@ async fn an_overloaded_node_refuses_at_once_and_still_takes_renewals() {
     let name = |text| ResourceName::parse(text).unwrap();
     let stale = || {
         let proof = Proof::LeaseId(LeaseId::from_bytes([9; 16]));
-        Command::Release(Release { resource: name("other"), proof, close_for: None, session: None })
+        Command::Release(Release {
+            resource: name("other"),
+            proof,
+            close_for: None,
+            session: None,
+            report: None,
+        })
     };
     // On this one thread nothing is proposed until all of these have been submitted.
     let flood: Vec<_> = (0..1_200).map(|_| replica.propose(stale())).collect();

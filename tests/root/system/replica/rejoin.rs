@@ -49,6 +49,7 @@ async fn grow_log(replica: &Replica, bytes: u64) {
             proof: proof.clone(),
             close_for: None,
             session: None,
+            report: None,
         })
     };
     let proposals = (0..bytes.div_ceil(256)).map(|_| replica.propose(release()));

@@ -36,7 +36,7 @@ impl RandomHistory {
         };
         let start = self.random.any(self.memory.acquires.iter().rev().filter(is_like_it).take(2))?;
         let (proof, close_for) = (Proof::LeaseId(start.lease_id), Some(CloseFor::from_ms(0)));
-        Some(Command::Release(Release { resource, proof, close_for, session: None }))
+        Some(Command::Release(Release { resource, proof, close_for, session: None, report: None }))
     }
 
     pub(super) fn remove_job(&self, at: usize) -> Option<Command> {

@@ -10,15 +10,15 @@ use super::parse_session::{named_proof, session_request};
 use super::request::{Acquire, Hello, Line, Op, Request, Secret, Subject, WaitFor};
 use super::session_op::SessionOp;
 use super::{LINE_BYTES_MAX, request_bytes_max};
-use crate::wire::acquire::locks_field;
+use crate::wire::acquire::{job_field, locks_field};
 use crate::wire::lease_id::parse_lease_id;
 use crate::wire::mode::lock_mode;
 use crate::wire::request::Proof;
 use crate::wire::session::{SessionProof, TTL_BESIDE_SESSION};
 use crate::wire::transfer::TransferArguments;
 use kunci_types::{
-    CallerName, CloseFor, FencingToken, InvalidText, LeaseId, LockDelay, LockMode, LockSet, Metadata,
-    Permits, RequestId, ResourceName, Ttl,
+    CallerName, CloseFor, FencingToken, InvalidText, JobFields, JobOptions, LeaseId, LockDelay, LockMode,
+    LockSet, Metadata, Permits, Reason, RequestId, ResourceName, Ttl,
 };
 
 impl Line {
@@ -131,11 +131,26 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<ParsedReques
             ms => WaitFor::UpToMs(ms),
         },
     };
-    let [id, given, delay, word, permits, also, session, secret, meta, every, attempts, at_least, any] =
-        fields.named([
-            "req", "owner", "delay", "mode", "permits", "also", "session", "secret", "meta", "every",
-            "attempts", "at_least", "any",
-        ])?;
+    let [id, given, delay, word, permits, also, session, secret, meta, any, of_job @ ..] = fields.named([
+        "req",
+        "owner",
+        "delay",
+        "mode",
+        "permits",
+        "also",
+        "session",
+        "secret",
+        "meta",
+        "any",
+        "cron",
+        "tz",
+        "every",
+        "at_least",
+        "attempts",
+        "retry_after",
+        "again",
+        "terminal",
+    ])?;
     let session = named_proof(session, secret)?;
     if session.is_some() && ttl.is_some() {
         return Err(value("lease_s", &TTL_BESIDE_SESSION));
@@ -143,7 +158,7 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<ParsedReques
     let delay = delay.map(|raw| ms("delay", raw)).transpose()?.unwrap_or(0);
     let locks = locks(key.clone(), mode(word, permits)?, also, any)?;
     let acquire = Acquire {
-        schedule: schedule(&locks, every, attempts, at_least)?,
+        job: job(&locks, of_job)?,
         locks,
         key,
         ttl,
@@ -155,24 +170,35 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<ParsedReques
     Ok((Request::Acquire(acquire), session, meta.map(metadata).transpose()?))
 }
 
-fn schedule(
-    locks: &LockSet,
-    every: Option<&str>,
-    attempts: Option<&str>,
-    at_least: Option<&str>,
-) -> Result<Option<kunci_types::Schedule>, LineFault> {
+fn job(locks: &LockSet, fields: [Option<&str>; 8]) -> Result<Option<Box<JobOptions>>, LineFault> {
+    if fields.iter().all(Option::is_none) {
+        return Ok(None);
+    }
+    let [cron, tz, every, at_least, attempts, retry_after, again, terminal] = fields;
+    let time = |field, raw: Option<&str>| raw.map(|raw| ms(field, raw)).transpose();
+    let (cron, tz) =
+        (cron.map(|raw| text("cron", raw)).transpose()?, tz.map(|raw| text("tz", raw)).transpose()?);
     let attempts = attempts.map(|raw| raw.parse().map_err(|_| value("attempts", &"expected a whole number")));
-    let (every, at_least) = (every.map(|raw| ms("every", raw)), at_least.map(|raw| ms("at_least", raw)));
-    kunci_types::Schedule::new(locks, every.transpose()?, attempts.transpose()?, at_least.transpose()?)
-        .map_err(|error| {
-            value(
-                crate::wire::acquire::schedule_field(
-                    error,
-                    ["every", "attempts", "at_least", "mode", "also"],
-                ),
-                &error,
-            )
-        })
+    let fields = JobFields {
+        cron: cron.as_deref(),
+        tz: tz.as_deref(),
+        every_ms: time("every", every)?,
+        at_least_ms: time("at_least", at_least)?,
+        attempts: attempts.transpose()?,
+        retry_after_ms: time("retry_after", retry_after)?,
+        is_again: flag("again", again)?,
+        has_terminal: flag("terminal", terminal)?,
+    };
+    let refused = |error| value(job_field(error, ["every", "at_least", "mode", "also"]), &error);
+    Ok(JobOptions::new(locks, fields).map_err(refused)?.map(Box::new))
+}
+
+fn flag(field: &'static str, raw: Option<&str>) -> Result<bool, LineFault> {
+    match raw {
+        None => Ok(false),
+        Some("true") => Ok(true),
+        Some(_) => Err(value(field, &"expected true; otherwise leave the field out")),
+    }
 }
 
 fn metadata(raw: &str) -> Result<Metadata, LineFault> {
@@ -207,12 +233,14 @@ fn locks(
 
 fn release(key: ResourceName, mut fields: LineFields<'_>) -> Result<ParsedRequest, LineFault> {
     let proof = proof(fields.expect("lease_id")?)?;
-    let [close, done, session, secret] = fields.named(["close", "done", "session", "secret"])?;
+    let [close, done, cause, session, secret] =
+        fields.named(["close", "done", "cause", "session", "secret"])?;
     if done.is_some_and(|raw| raw != "true") {
         return Err(value("done", &"expected true; leave the field out after a failure"));
     }
     let close_for = close.map(|raw| ms("close", raw)).transpose()?.or(done.map(|_| 0)).map(CloseFor::from_ms);
-    Ok((Request::Release { key, proof, close_for }, named_proof(session, secret)?, None))
+    let cause = cause.map(|raw| text("cause", raw)).transpose()?.and_then(|text| Reason::clipped(&text));
+    Ok((Request::Release { key, proof, close_for, cause }, named_proof(session, secret)?, None))
 }
 
 fn transfer(resource: ResourceName, mut fields: LineFields<'_>) -> Result<TransferArguments, LineFault> {

@@ -94,6 +94,7 @@ pub(super) fn outcome(
             resources: named.list("resources")?,
             mode: named.text_if("mode")?,
             fence_epoch: named.number_if("epoch")?,
+            scheduled_at: named.text_if("scheduled_at")?,
             remaining_ms: named.number("ttl_ms")?,
             request_id: named.text("req")?,
             repeated: named.flag("repeated"),

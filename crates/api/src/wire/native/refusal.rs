@@ -12,7 +12,7 @@ const DETAIL_BYTES_MAX: usize = 512;
 const TEXTS_BYTES_MAX: usize = 768;
 
 /// The request fields whose names differ: the name in the native protocol, and the one in JSON.
-const FIELDS: [(&str, &str); 9] = [
+const FIELDS: [(&str, &str); 10] = [
     ("lease_s", "leaseDurationMs"),
     ("lease_s", "ttlMs"),
     ("wait_s", "waitTimeoutMs"),
@@ -22,6 +22,7 @@ const FIELDS: [(&str, &str); 9] = [
     ("close", "closeMs"),
     ("every", "everyMs"),
     ("at_least", "atLeastMs"),
+    ("retry_after", "retryAfterMs"),
 ];
 
 /// The code and the reason that a line has for this error response.

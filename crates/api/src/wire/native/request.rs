@@ -6,8 +6,8 @@ use crate::wire::request::Proof;
 use crate::wire::session::SessionProof;
 use crate::wire::transfer::TransferArguments;
 use kunci_types::{
-    CallerName, CloseFor, LeaseId, LockDelay, LockMode, LockSet, Metadata, Owner, RequestId, ResourceName,
-    Ttl,
+    CallerName, CloseFor, JobFields, JobOptions, LeaseId, LockDelay, LockMode, LockSet, Metadata, Owner,
+    Reason, RequestId, ResourceName, Ttl,
 };
 use std::fmt;
 
@@ -64,12 +64,13 @@ impl Op {
         match self {
             Self::Acquire => {
                 "A <key> <lease_s or -> <wait_s> [req=<id>] [owner=<id>] [delay=<s>] [meta=<base64url>] \
-                 [mode=shared or permits=<k>/<n> or any=<n> also=<key>,<key>] [every=<s> attempts=<n> or at_least=<s>] \
+                 [mode=shared or permits=<k>/<n> or any=<n> also=<key>,<key>] \
+                 [cron=<expression> tz=<zone> or every=<s> or at_least=<s>] \
                  [session=<id> secret=<secret>] [#<n>]"
             }
             Self::Renew => "N <key> <lease_id> [lease_s] [#<n>]",
             Self::Release => {
-                "R <key> <lease_id or token=<n>,owner=<id>> [close=<s> or done=true] [session=<id> secret=<secret>] [#<n>]"
+                "R <key> <lease_id or token=<n>,owner=<id>> [close=<s> or done=true or cause=<text>] [session=<id> secret=<secret>] [#<n>]"
             }
             Self::Cancel => "C <key> <request_id> [owner=<id>] [#<n>]",
             Self::Transfer => "X <key> <lease_id> [lease_s] owner=<id> [caller=<name>] [req=<id>] [#<n>]",
@@ -145,6 +146,8 @@ pub enum Request {
         proof: Proof,
         /// How long the resource stays closed to new grants, counted from the grant.
         close_for: Option<CloseFor>,
+        /// Why the run of a job has failed.
+        cause: Option<Reason>,
     },
     /// Leave the queue, or never enter it.
     Cancel {
@@ -186,7 +189,7 @@ pub struct Acquire {
     /// How long the resource gets no new lease after this one expires or an operator ends it.
     pub lock_delay: LockDelay,
     /// What makes it the start of a job.
-    pub schedule: Option<kunci_types::Schedule>,
+    pub job: Option<Box<JobOptions>>,
 }
 
 /// What an acquire does when it can't have the resource at once.
@@ -307,7 +310,10 @@ impl Writer<'_> {
                     self.seconds(" ", ttl.as_ms());
                 }
             }
-            Request::Release { proof, close_for, .. } => self.release(proof, *close_for),
+            Request::Release { proof, close_for, cause, .. } => {
+                self.release(proof, *close_for);
+                self.text_if(" cause=", cause.as_ref().map(Reason::as_str));
+            }
             Request::Transfer(transfer) => self.transfer(transfer),
             Request::Cancel { request_id, owner, .. } => {
                 self.text(" ", request_id.as_str());
@@ -333,14 +339,8 @@ impl Writer<'_> {
         if acquire.lock_delay.as_ms() > 0 {
             self.seconds(" delay=", acquire.lock_delay.as_ms());
         }
-        match acquire.schedule {
-            Some(kunci_types::Schedule::Every { period_ms, attempts }) => {
-                self.seconds(" every=", period_ms);
-                let is_default = attempts == kunci_types::Schedule::ATTEMPTS_DEFAULT;
-                self.text_if(" attempts=", (!is_default).then(|| attempts.to_string()).as_deref());
-            }
-            Some(kunci_types::Schedule::AtLeast(ms)) => self.seconds(" at_least=", ms),
-            None => {}
+        if let Some(job) = &acquire.job {
+            self.job(job.fields());
         }
         match acquire.locks.mode() {
             LockMode::Exclusive => {}
@@ -354,6 +354,21 @@ impl Writer<'_> {
         for (number, name) in others.enumerate() {
             self.text(if number == 0 { " also=" } else { "," }, name.as_str());
         }
+    }
+
+    fn job(&mut self, job: JobFields<'_>) {
+        self.text_if(" cron=", job.cron);
+        self.text_if(" tz=", job.tz);
+        for (name, ms) in [
+            (" every=", job.every_ms),
+            (" at_least=", job.at_least_ms),
+            (" retry_after=", job.retry_after_ms),
+        ] {
+            ms.into_iter().for_each(|ms| self.seconds(name, ms));
+        }
+        self.text_if(" attempts=", job.attempts.map(|count| count.to_string()).as_deref());
+        self.text_if(" again=", job.is_again.then_some("true"));
+        self.text_if(" terminal=", job.has_terminal.then_some("true"));
     }
 
     fn release(&mut self, proof: &Proof, close_for: Option<CloseFor>) {

@@ -27,6 +27,8 @@ pub struct GrantLine<'a, Name> {
     pub fence_epoch: Option<u64>,
     /// Whether the grant was answered before.
     pub repeated: bool,
+    /// The scheduled time of a job's run.
+    pub scheduled_at: Option<&'a str>,
     /// What the lease has got of a pool.
     pub resources: &'a [Name],
 }
@@ -75,6 +77,7 @@ impl<Name: Borrow<str>> GrantLine<'_, Name> {
         text_if(out, "mode", self.mode);
         number_if(out, "epoch", self.fence_epoch);
         flag(out, "repeated", self.repeated);
+        text_if(out, "scheduled_at", self.scheduled_at);
         for (number, name) in self.resources.iter().enumerate() {
             out.extend_from_slice(if number == 0 { b" resources=" } else { b"," });
             coding::encode(name.borrow(), out);
@@ -141,6 +144,7 @@ impl Outcome {
                 mode: grant.mode.as_deref(),
                 fence_epoch: grant.fence_epoch,
                 repeated: grant.repeated,
+                scheduled_at: grant.scheduled_at.as_deref(),
                 resources: &grant.resources,
             }
             .write_fields(out),

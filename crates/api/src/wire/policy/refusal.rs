@@ -16,6 +16,7 @@ impl From<OutOfPolicy> for Problem {
             "lock-delay" => (Some("lockDelayMs"), None, Some("lockDelayMsMax")),
             "closing time" => (Some("closeMs"), None, Some("closeMsMax")),
             "period" => (Some("everyMs"), None, Some("closeMsMax")),
+            "pause after a failure" => (Some("retryAfterMs"), None, Some("closeMsMax")),
             "time for which a job stays done" => (Some("atLeastMs"), None, Some("closeMsMax")),
             "closure" => (Some("forMs"), None, None),
             "life of a key" => (Some("keyLifeMsMax"), None, Some("keyLifeMsMax")),

@@ -2,8 +2,8 @@
 
 use crate::output::{card, or_dash, quoted, table_with_extras};
 use crate::text::duration::human;
-use kunci_api::wire::{JobRunBody, ListedJobBody};
-use std::time::Duration;
+use kunci_api::wire::{JobRunBody, JobStatusBody, ListedJobBody};
+use kunci_types::{Calendar, Schedule, Visible};
 
 /// A table with a row for each job.
 pub(super) fn list(jobs: &[ListedJobBody]) -> String {
@@ -27,35 +27,59 @@ pub(super) fn list(jobs: &[ListedJobBody]) -> String {
     )
 }
 
-/// All that is known of one job.
-pub(super) fn one(job: &ListedJobBody) -> String {
+/// All that is known of one job, with a row for each of its last runs.
+pub(super) fn one(JobStatusBody { job, runs, .. }: &JobStatusBody) -> String {
     let state = match job.state.as_str() {
         "failed" => "has failed".to_owned(),
         state => format!("is {state}"),
     };
     let mark = if job.needs_attention { ", and needs attention" } else { "" };
     let ended = |run: &Option<JobRunBody>| Some(run.as_ref().map_or_else(|| "none".to_owned(), whole_run));
+    let pause =
+        job.retry_in_ms.map(|ms| format!("; the next may begin in {}", human(ms))).unwrap_or_default();
     let fields = [
         ("schedule", Some(schedule(job))),
         ("due", job.due_in_ms.zip(job.due_at.as_ref()).map(|(ms, at)| format!("{}, at {at}", due(ms)))),
-        ("attempts", job.attempts.map(|most| format!("{} of {most} used", job.attempts_used))),
+        ("attempts", job.attempts.map(|most| format!("{} of {most} used{pause}", job.attempts_used))),
         ("standbys", Some(job.standbys.to_string())),
         ("current run", job.current_run.as_ref().map(whole_run)),
         ("last success", ended(&job.last_success)),
         ("last failure", ended(&job.last_failure)),
     ];
-    card(&format!("job {} {state}{mark}", quoted(&job.resource)), &fields)
+    let card = card(&format!("job {} {state}{mark}", quoted(&job.resource)), &fields);
+    if runs.is_empty() { card } else { format!("{card}\n\n{}", history(runs)) }
 }
 
-/// `every 1d` or `at least 1h30m`: exactly, and as a flag takes it.
-fn schedule(job: &ListedJobBody) -> String {
-    const DAY_MS: u64 = 86_400_000;
-    let exact = |ms: u64| match jiff::SignedDuration::try_from(Duration::from_millis(ms)) {
-        Ok(duration) if !ms.is_multiple_of(DAY_MS) => format!("{duration:#}").replace(' ', ""),
-        _ => format!("{}d", ms / DAY_MS),
+fn history(runs: &[JobRunBody]) -> String {
+    let has_times = runs.iter().any(|run| run.scheduled_at.is_some());
+    let row = |run: &JobRunBody| {
+        let scheduled = has_times.then(|| or_dash(run.scheduled_at.as_ref()));
+        let rest = [
+            run.began_at.clone(),
+            human(run.duration_ms),
+            quoted(&run.owner),
+            run.fencing_token.to_string(),
+            outcome(run),
+        ];
+        scheduled.into_iter().chain(rest).collect()
     };
-    let every = job.every_ms.map(|ms| format!("every {}", exact(ms)));
-    or_dash(every.or(job.at_least_ms.map(|ms| format!("at least {}", exact(ms)))))
+    let heads = ["SCHEDULED", "BEGAN", "TOOK", "OWNER", "TOKEN", "OUTCOME"];
+    table_with_extras(&heads[usize::from(!has_times)..], &[], &runs.iter().map(row).collect::<Vec<_>>())
+}
+
+/// `done`, or such as `failed: exit code 3`.
+fn outcome(run: &JobRunBody) -> String {
+    let cause = run.cause.as_deref().map(|cause| format!(": {}", Visible(cause))).unwrap_or_default();
+    format!("{}{cause}", or_dash(run.outcome.as_ref()))
+}
+
+fn schedule(job: &ListedJobBody) -> String {
+    let calendar = job
+        .cron
+        .as_ref()
+        .zip(job.tz.as_ref())
+        .map(|(cron, tz)| Schedule::Calendar(Calendar::from_log(cron, tz)));
+    or_dash(calendar.or(job.every_ms.map(Schedule::Every)).or(job.at_least_ms.map(Schedule::AtLeast)))
 }
 
 fn due(in_ms: i64) -> String {
@@ -69,12 +93,16 @@ fn when(run: &JobRunBody) -> String {
         .map_or_else(|| format!("for {}", human(run.duration_ms)), |ms| format!("{} ago", human(ms)))
 }
 
-/// `5h02m ago: web-1, token 7, began at 2026-11-30T05:00:01.200Z, expired after 30s`
+/// `5h02m ago: web-1, token 7, began at 2026-11-30T05:00:01.200Z, took 30s, failed: exit code 3`
 fn whole_run(run: &JobRunBody) -> String {
-    let end =
-        run.end.as_ref().map(|end| format!(", {end} after {}", human(run.duration_ms))).unwrap_or_default();
+    let scheduled = run.scheduled_at.as_ref().map(|at| format!(", for {at}")).unwrap_or_default();
+    let end = run
+        .end
+        .as_ref()
+        .map(|_| format!(", took {}, {}", human(run.duration_ms), outcome(run)))
+        .unwrap_or_default();
     format!(
-        "{}: {}, token {}, began at {}{end}",
+        "{}: {}, token {}{scheduled}, began at {}{end}",
         when(run),
         quoted(&run.owner),
         run.fencing_token,
@@ -91,7 +119,7 @@ mod tests {
         let every = |ms| schedule(&ListedJobBody { every_ms: Some(ms), ..ListedJobBody::default() });
         assert_eq!(
             [1_500, 5_400_000, 86_400_000, 90_001_000, 604_800_000].map(every),
-            ["every 1s500ms", "every 1h30m", "every 1d", "every 25h1s", "every 7d"]
+            ["every 1s500ms", "every 1h30m", "every 1d", "every 1d1h1s", "every 7d"]
         );
     }
 

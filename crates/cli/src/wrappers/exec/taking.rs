@@ -7,13 +7,13 @@ use crate::exit::Failure;
 use crate::flags::WaitArguments;
 use crate::output::Output;
 use crate::waiting::Queueing;
+use kunci_client::unstable::as_job;
 use kunci_client::unstable::wire::Calls;
-use kunci_client::unstable::with_schedule;
 use kunci_client::{Error, HeldLock, LockRequest};
 use kunci_supervision::grace::GraceSettings;
 use kunci_supervision::release::UnusedLock;
 use kunci_supervision::signals::AllSignals;
-use kunci_types::{LockSet, Schedule};
+use kunci_types::{JobOptions, LockSet};
 use rustix::process::Signal;
 
 /// Why the lock wasn't acquired. Neither a lease nor a waiter stays on the server.
@@ -28,7 +28,7 @@ pub(super) enum NotTaken {
 pub(super) async fn take(
     args: &ExecArgs,
     locks: &LockSet,
-    schedule: Option<Schedule>,
+    (job, wait): (Option<JobOptions>, WaitArguments),
     target: &Target,
     settings: GraceSettings,
     signals: &AllSignals,
@@ -36,12 +36,12 @@ pub(super) async fn take(
 ) -> Result<UnusedLock, NotTaken> {
     let client = args.lock.client(target).map_err(NotTaken::Refused)?;
     let acquiring = async {
-        let (calls, wait) = (Calls::of(&client), args.wait());
-        let lock = with_schedule(args.lock.request(&client)?.ttl(settings.ttl()), schedule);
+        let calls = Calls::of(&client);
+        let lock = as_job(args.lock.request(&client)?.ttl(settings.ttl()), job);
         checks::no_upgrade(&calls, locks).await?;
-        let mut queueing = Queueing::new(calls, locks, wait, schedule, output);
+        let mut queueing = Queueing::new(calls, locks, wait, &args.job, output);
         // cron mails any output, and standing by is nothing to report.
-        if schedule.is_some() && !output.reaches_terminal() {
+        if args.job.is_job() && !output.reaches_terminal() {
             queueing.silently(acquire(lock, wait)).await
         } else {
             queueing.during(args.lock.retry_timeout(), acquire(lock, wait)).await

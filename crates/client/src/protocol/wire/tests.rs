@@ -101,7 +101,7 @@ fn request(record: &str) -> Request {
     let ttl = ms("ttl_ms").map(Ttl::from_ms);
     match record.split(" | ").next().unwrap() {
         "acquire" => Request::Acquire(Acquire {
-            schedule: None,
+            job: None,
             key: key(),
             locks: locks(record),
             ttl,
@@ -119,6 +119,7 @@ fn request(record: &str) -> Request {
             key: key(),
             proof: Proof::LeaseId(lease_id()),
             close_for: ms("close_ms").map(CloseFor::from_ms),
+            cause: None,
         },
         "transfer" => Request::Transfer(TransferArguments {
             resource: key(),

@@ -92,8 +92,8 @@ impl LockTable {
             return Err(AcquireRefusal::OtherMode { in_force });
         }
         let source = address.map(ClientNetwork::of);
-        let standby_ms =
-            acquire.job.map(|start| self.admit_start(effects, acquire, &start, source)).transpose()?;
+        let admitted = acquire.job.as_deref().map(|start| self.admit_start(effects, acquire, start, source));
+        let standby_ms = admitted.transpose()?.flatten();
         let locks = self.store.index().queues.shared(&acquire.locks);
         let wait_ms = match (self.first_blocked(&request, &locks), acquire.wait) {
             (None, _) => None,
@@ -120,15 +120,15 @@ impl LockTable {
         });
         let reply = if let Some(wait_ms) = wait_ms {
             self.check_room_for_waiter(&acquire.caller, &terms).map_err(AcquireRefusal::OverLimit)?;
-            self.join_queues(effects, acquire, terms, wait_ms);
+            self.join_queues(effects, acquire, terms, (wait_ms, standby_ms));
             AcquireReply::Queued
         } else {
             let terms = self.terms_in_turn(terms);
             self.check_room_for_lease(&acquire.caller, &terms).map_err(AcquireRefusal::OverLimit)?;
             let beginning = LeaseBeginning::Acquired { attempt: acquire.attempt, waited_since: None };
-            let grant = self.begin_lease(effects, terms, beginning);
-            if acquire.job.is_some() {
-                self.begin_run(acquire.locks.first(), grant.token);
+            let mut grant = self.begin_lease(effects, terms, beginning);
+            if let Some(start) = &acquire.job {
+                self.begin_run(acquire.locks.first(), Some(start), &mut grant);
             }
             AcquireReply::Granted(grant)
         };
@@ -159,7 +159,7 @@ impl LockTable {
             policy.check_wait(acquire.wait)?;
         }
         policy.check_lock_delay(acquire.lock_delay)?;
-        acquire.job.map_or(Ok(()), |start| policy.check_schedule(start.schedule))?;
+        acquire.job.as_ref().map_or(Ok(()), |start| policy.check_job(&start.options))?;
         Ok(ttl)
     }
 
@@ -168,7 +168,7 @@ impl LockTable {
         effects: &mut Effects,
         acquire: &Acquire,
         terms: Arc<LeaseTerms>,
-        wait_ms: u64,
+        (wait_ms, standby_ms): (u64, Option<u64>),
     ) {
         let (now, place) = (self.now(), self.next_revision());
         #[cfg(kunci_inject)]
@@ -184,7 +184,12 @@ impl LockTable {
             since: now,
             until: now.plus_ms(wait_ms.min(Wait::NO_LIMIT_MS)),
             attachment: Attachment::Attached { attempt: acquire.attempt, term: self.head.term },
-            role: if acquire.job.is_some() { WaiterRole::Standby } else { WaiterRole::Plain },
+            role: acquire.job.as_ref().map_or(WaiterRole::Plain, |start| {
+                // Only feature level 10 knows the time of day.
+                let at_ms = self.view().time_of_day_ms();
+                let ends_ms = at_ms.zip(standby_ms).map(|(at_ms, ms)| at_ms.saturating_add(ms));
+                WaiterRole::Standby { start: at_ms.map(|_| start.clone()), ends_ms }
+            }),
             returnable: match acquire.request_id_from {
                 RequestIdFrom::Client => Returnable::Yes,
                 RequestIdFrom::Server => Returnable::No,

@@ -39,9 +39,10 @@ impl LockTable {
                 Some(outcome) if !outcome.is_for(&cancel.resource) => CancelReply::RequestIdReused,
                 Some(outcome) => match outcome.end {
                     RequestEnd::Lease { how, token, .. } => CancelReply::LeaseEnded { how, token },
-                    RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::Session(_) => {
-                        CancelReply::Cancelled(Repeated::Yes)
-                    }
+                    RequestEnd::TimedOut
+                    | RequestEnd::Cancelled
+                    | RequestEnd::JobDone
+                    | RequestEnd::Session(_) => CancelReply::Cancelled(Repeated::Yes),
                 },
                 None => self.cancel_unseen(&request, &cancel.resource, address.map(ClientNetwork::of)),
             },

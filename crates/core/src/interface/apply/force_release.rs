@@ -37,7 +37,9 @@ impl LockTable {
                 self.add_events(effects, &holding.terms, &change, None);
                 self.stop_awaiting(effects, &holding);
             }
-            (HoldingKind::LockDelay | HoldingKind::StaysClosed, _) => return self.not_forced(force),
+            (HoldingKind::LockDelay | HoldingKind::StaysClosed(_) | HoldingKind::Pause(_), _) => {
+                return self.not_forced(force);
+            }
         }
         ForceReleaseReply::Forced { owner: holding.terms.owner.clone() }
     }
@@ -48,7 +50,7 @@ impl LockTable {
             None | Some((_, LeaseEnd::Forced)) => {
                 LeaseEnding::Forced(&force.reason, waits.then(|| self.end_of_holding(lease)))
             }
-            Some((_, LeaseEnd::Released)) => LeaseEnding::Released(None),
+            Some((_, LeaseEnd::Released)) => LeaseEnding::Released(None, None),
             Some((_, LeaseEnd::Expired)) => LeaseEnding::Expired,
             Some((_, LeaseEnd::Abandoned)) => LeaseEnding::Abandoned,
             Some((_, LeaseEnd::Transferred)) => LeaseEnding::Transferred(&lease.terms.owner),

@@ -2,7 +2,7 @@
 
 use crate::records::command::OpenResources;
 use crate::records::event::EventKind;
-use crate::records::holding::{HoldingKind, Holdings};
+use crate::records::holding::Holdings;
 use crate::records::reply::OpenReply;
 use crate::rules::effects::Effects;
 use crate::state::table::LockTable;
@@ -29,7 +29,7 @@ impl LockTable {
     fn open_resource(&mut self, effects: &mut Effects, resource: &ResourceName) -> OpenReply {
         let holdings = self.store.holdings(resource).into_iter().flat_map(Holdings::iter);
         let delays: Vec<_> =
-            holdings.filter(|holding| holding.kind == HoldingKind::StaysClosed).cloned().collect();
+            holdings.filter(|holding| holding.stays_closed() || holding.is_pause()).cloned().collect();
         // All these holdings cover the same resources, because a holding of several resources is exclusive.
         let of_job = self.reopen_job(resource).then(|| resource.clone().into());
         let Some(locks) = delays.first().map(|delay| &delay.terms.locks).or(of_job.as_ref()) else {

@@ -25,7 +25,8 @@ impl LockTable {
         {
             return ReleaseReply::OutOfPolicy(out_of_policy);
         }
-        let ending = LeaseEnding::Released(release.close_for);
+        let cause = release.report.as_ref().and_then(|report| report.cause.as_ref());
+        let ending = LeaseEnding::Released(release.close_for, cause);
         match release.session.filter(|claim| lease.session() == Some(claim.id)) {
             #[cfg(kunci_inject)]
             Some(_) if crate::injected::records::skips_release(&lease) => {}

@@ -10,6 +10,9 @@ impl LockTable {
         let now = self.now();
         self.head.term += 1;
         self.head.taken_over_at = now;
+        if let Some(clock) = &mut self.head.clock {
+            clock.taken_over.get_or_insert(self.head.revision);
+        }
         self.begin_return_period();
         self.head.pending_grace = Some(PendingGrace { since: now, seen: None });
         self.give_grace(&mut DueBudget::new(self.due_max));

@@ -4,8 +4,8 @@ use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::{access, cell, import, job, key_request, merge, policy, session};
 use crate::records::command::{
     Abandon, Acquire, AskKeys, Cancel, CloseResources, Command, Configure, Departure, Detach, ForceRelease,
-    LeaseLasts, OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal,
-    RequestIdFrom, SetPolicy, Transfer,
+    LeaseLasts, OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, ReleaseReport, Renew,
+    Renewal, RequestIdFrom, SetPolicy, Transfer,
 };
 use crate::records::feature_level::FeatureLevel;
 use crate::records::handover::Handover;
@@ -45,6 +45,9 @@ const ACQUIRE_UNTIL_RELEASED: u8 = 25;
 const JOB_START: u8 = 26;
 const REMOVE_JOB: u8 = 27;
 const FORCE_AFTER_HOLDER: u8 = 28;
+const SET_CLOCK: u8 = 29;
+/// The report of a release, which that release follows.
+const RELEASE_REPORT: u8 = 30;
 
 pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
     write_prefixes(writer, command);
@@ -85,6 +88,7 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
             writer.u8(REMOVE_JOB);
             writer.resource(name);
         }
+        Command::SetClock(ms) => writer.tagged(SET_CLOCK, *ms),
         Command::Keys(asked) => write_keys(writer, asked),
         Command::Session(command) => {
             writer.u8(SESSION);
@@ -114,11 +118,15 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
     }
 }
 
-/// What comes before the command's own tag: the schedule of its job, and its session.
+/// What comes before the command's own tag: the start of its job or the report of its release, and its session.
 fn write_prefixes(writer: &mut ByteWriter, command: &Command) {
     if let Command::Acquire(Acquire { job: Some(start), .. }) = command {
         writer.u8(JOB_START);
         job::write_start(writer, start);
+    }
+    if let Command::Release(Release { report: Some(report), .. }) = command {
+        writer.tagged(RELEASE_REPORT, report.time_of_day_ms);
+        writer.option(report.cause.as_ref(), |writer, cause| writer.text(cause.as_str()));
     }
     if let Some(claim) = command.session_of_lease() {
         session::write_claim(writer, IN_SESSION, claim);
@@ -253,6 +261,8 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
         IN_SESSION => read_in_session(reader)?,
         JOB_START => read_job_start(reader)?,
         REMOVE_JOB => Command::RemoveJob(reader.resource()?),
+        SET_CLOCK => Command::SetClock(reader.u64("time of day")?),
+        RELEASE_REPORT => read_reported_release(reader)?,
         SESSION => Command::Session(session::read(reader)?),
         RENEW => Command::Renew(Renew { leases: reader.list("leases", read_renewal)? }),
         RELEASE => Command::Release(read_release(reader, None)?),
@@ -315,12 +325,8 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
 }
 
 fn read_job_start(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> {
-    let job = Some(job::read_start(reader)?);
-    let claim = if reader.take_tag(IN_SESSION) { Some(session::read_claim(reader)?) } else { None };
-    let found = reader.u8("start of a job")?;
-    if found != ACQUIRE {
-        return Err(DecodeError::Meaningless { what: "start of a job", found: found.into() });
-    }
+    let job = Some(job::read_start(reader)?.into());
+    let claim = read_claim_before(reader, ACQUIRE, "start of a job")?;
     let acquire = Acquire { job, ..read_acquire(reader, claim)? };
     if !acquire.locks.mode().is_exclusive() {
         return Err(DecodeError::Meaningless {
@@ -329,6 +335,28 @@ fn read_job_start(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> {
         });
     }
     Ok(Command::Acquire(acquire))
+}
+
+fn read_reported_release(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> {
+    let report = ReleaseReport {
+        time_of_day_ms: reader.u64("time of day")?,
+        cause: reader.option("cause", ByteReader::reason)?,
+    };
+    let claim = read_claim_before(reader, RELEASE, "reported release")?;
+    Ok(Command::Release(Release { report: Some(report.into()), ..read_release(reader, claim)? }))
+}
+
+/// Reads the claim to a session that may come before a command, and that command's tag.
+fn read_claim_before(
+    reader: &mut ByteReader<'_>,
+    tag: u8,
+    what: &'static str,
+) -> Result<Option<SessionClaim>, DecodeError> {
+    let claim = if reader.take_tag(IN_SESSION) { Some(session::read_claim(reader)?) } else { None };
+    match reader.u8(what)? {
+        found if found == tag => Ok(claim),
+        found => Err(DecodeError::Meaningless { what, found: found.into() }),
+    }
 }
 
 fn read_in_session(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> {
@@ -351,6 +379,7 @@ fn read_release(reader: &mut ByteReader<'_>, session: Option<SessionClaim>) -> R
         proof: read_proof(reader)?,
         close_for: reader.close_for()?,
         session,
+        report: None,
     })
 }
 

@@ -2,12 +2,14 @@
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::policy;
+use crate::records::clock::AgreedClock;
 use crate::records::closure::ClosureRecord;
 use crate::records::closure_map::ClosureMap;
 use crate::records::feature_level::FeatureLevel;
 use crate::records::head::{Head, PendingGrace, ReturnPeriod};
 use alloc::sync::Arc;
 use kunci_types::ClusterPolicy;
+use kunci_types::Revision;
 
 pub(crate) fn write_head(writer: &mut ByteWriter, head: &Head) {
     writer.u64(head.feature_level.get().into());
@@ -58,6 +60,7 @@ pub(crate) fn read_head(reader: &mut ByteReader<'_>) -> Result<Head, DecodeError
         policy: ClusterPolicy { keys_without_end_max: Some(0), ..policy::read(reader)? },
         policy_revision: reader.revision()?,
         has_had_sessions: false,
+        clock: None,
         time_of_day: None,
         imports: Arc::default(),
         migrations: Arc::default(),
@@ -87,5 +90,22 @@ pub(super) fn read_closure(reader: &mut ByteReader<'_>) -> Result<ClosureRecord,
         scope: reader.scope()?,
         reason: reader.reason()?,
         until: reader.option("end of a closure", ByteReader::time)?,
+    })
+}
+
+pub(crate) fn write_clock(writer: &mut ByteWriter, clock: AgreedClock) {
+    writer.time(clock.read_at);
+    writer.u64(clock.ms);
+    writer.option(clock.taken_over.map(Revision::get), ByteWriter::u64);
+    writer.u64(clock.missed.0.get());
+    writer.u64(clock.missed.1);
+}
+
+pub(crate) fn read_clock(reader: &mut ByteReader<'_>) -> Result<AgreedClock, DecodeError> {
+    Ok(AgreedClock {
+        read_at: reader.time()?,
+        ms: reader.u64("time of day")?,
+        taken_over: reader.option("takeover", ByteReader::revision)?,
+        missed: (reader.revision()?, reader.u64("missed time")?),
     })
 }

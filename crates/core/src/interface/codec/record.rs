@@ -1,6 +1,7 @@
 //! Encodes and decodes the records of a snapshot: holdings (leases and delays), waiters, and outcomes of ended requests.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
+use super::job::{read_start, write_start};
 use crate::records::countdown::Grace;
 use crate::records::fingerprint::RetryFingerprint;
 use crate::records::holding::{GrantDelivery, Holding, HoldingKind, Lease, PackedMs};
@@ -15,6 +16,11 @@ use triomphe::Arc;
 const IN_SESSION: u8 = 0x80;
 /// The kind of a lease that begins with the time of its earlier holders. It exists only from feature level 9.
 const TRANSFERRED_LEASE: u8 = 3;
+/// The kinds of delays that end by the time of day, from feature level 10.
+const CLOSED_UNTIL: u8 = 4;
+const PAUSE: u8 = 5;
+/// From feature level 10, this tag and a standby's start come before its role, none of whose numbers has this value.
+const WITH_START: u8 = 4;
 
 pub(crate) fn write_holding(writer: &mut ByteWriter, holding: &Holding) {
     write_terms(writer, &holding.terms);
@@ -39,7 +45,12 @@ pub(crate) fn write_holding(writer: &mut ByteWriter, holding: &Holding) {
             });
         }
         HoldingKind::LockDelay => writer.u8(1),
-        HoldingKind::StaysClosed => writer.u8(2),
+        HoldingKind::StaysClosed(None) => writer.u8(2),
+        HoldingKind::StaysClosed(Some(end_ms)) => writer.tagged(CLOSED_UNTIL, end_ms),
+        HoldingKind::Pause(end_ms) => {
+            writer.u8(PAUSE);
+            writer.option(end_ms, ByteWriter::u64);
+        }
     }
 }
 
@@ -56,7 +67,9 @@ pub(crate) fn read_holding(reader: &mut ByteReader<'_>) -> Result<Holding, Decod
             grace: reader.one_of("grace", &[Grace::Unused, Grace::Used])?,
         }),
         1 => HoldingKind::LockDelay,
-        2 => HoldingKind::StaysClosed,
+        2 => HoldingKind::StaysClosed(None),
+        CLOSED_UNTIL => HoldingKind::StaysClosed(Some(reader.u64("time of day")?)),
+        PAUSE => HoldingKind::Pause(read_day_end(reader)?),
         found => return Err(DecodeError::Meaningless { what: "holding", found: found.into() }),
     };
     Ok(Holding { terms, token, until, kind })
@@ -67,12 +80,12 @@ pub(crate) fn write_waiter(writer: &mut ByteWriter, waiter: &Waiter) {
     writer.u64(waiter.place.get());
     writer.time(waiter.since);
     writer.time(waiter.until);
-    writer.u8(match (waiter.role, waiter.returnable) {
-        (WaiterRole::Plain, Returnable::Yes) => 0,
-        (WaiterRole::Plain, Returnable::No) => 1,
-        (WaiterRole::Standby, Returnable::Yes) => 2,
-        (WaiterRole::Standby, Returnable::No) => 3,
-    });
+    if let Some(start) = waiter.role.start() {
+        writer.u8(WITH_START);
+        write_start(writer, start);
+        writer.option(waiter.role.day_end_ms(), ByteWriter::u64);
+    }
+    writer.u8(2 * u8::from(waiter.role.is_standby()) + u8::from(waiter.returnable == Returnable::No));
     match waiter.attachment {
         Attachment::Attached { attempt, term } => {
             writer.u8(0);
@@ -89,13 +102,24 @@ pub(crate) fn write_waiter(writer: &mut ByteWriter, waiter: &Waiter) {
 pub(crate) fn read_waiter(reader: &mut ByteReader<'_>) -> Result<Waiter, DecodeError> {
     let (terms, place, since, until) =
         (read_terms(reader)?, reader.revision()?, reader.time()?, reader.time()?);
-    let kinds = [
-        (WaiterRole::Plain, Returnable::Yes),
-        (WaiterRole::Plain, Returnable::No),
-        (WaiterRole::Standby, Returnable::Yes),
-        (WaiterRole::Standby, Returnable::No),
-    ];
-    let (role, returnable) = reader.one_of("origin of the request id", &kinds)?;
+    let (start, ends_ms) = if reader.take_tag(WITH_START) {
+        (Some(read_start(reader)?.into()), read_day_end(reader)?)
+    } else {
+        (None, None)
+    };
+    let kinds =
+        [(false, Returnable::Yes), (false, Returnable::No), (true, Returnable::Yes), (true, Returnable::No)];
+    let (is_standby, returnable) = reader.one_of("origin of the request id", &kinds)?;
+    let role = match is_standby {
+        true => WaiterRole::Standby { start, ends_ms },
+        false if start.is_none() => WaiterRole::Plain,
+        false => {
+            return Err(DecodeError::Meaningless {
+                what: "start of a plain waiter",
+                found: WITH_START.into(),
+            });
+        }
+    };
     Ok(Waiter {
         terms,
         place,
@@ -109,6 +133,10 @@ pub(crate) fn read_waiter(reader: &mut ByteReader<'_>) -> Result<Waiter, DecodeE
             found => return Err(DecodeError::Meaningless { what: "attachment", found: found.into() }),
         },
     })
+}
+
+fn read_day_end(reader: &mut ByteReader<'_>) -> Result<Option<u64>, DecodeError> {
+    reader.option("time of day", |reader| reader.u64("time of day"))
 }
 
 pub(crate) fn write_outcome(writer: &mut ByteWriter, outcome: &OutcomeRecord) {
@@ -136,6 +164,7 @@ pub(crate) fn write_outcome(writer: &mut ByteWriter, outcome: &OutcomeRecord) {
         }
         RequestEnd::TimedOut => writer.u8(1),
         RequestEnd::Cancelled => writer.u8(2),
+        RequestEnd::JobDone => writer.u8(4),
         RequestEnd::Session(how) => {
             writer.u8(3);
             writer.u8(how as u8);
@@ -164,6 +193,7 @@ pub(crate) fn read_outcome(reader: &mut ByteReader<'_>) -> Result<OutcomeRecord,
             },
             1 => RequestEnd::TimedOut,
             2 => RequestEnd::Cancelled,
+            4 => RequestEnd::JobDone,
             3 => RequestEnd::Session(reader.one_of("end of a session", &SessionEnd::ALL)?),
             found => return Err(DecodeError::Meaningless { what: "request end", found: found.into() }),
         },

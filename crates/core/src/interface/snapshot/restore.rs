@@ -6,7 +6,7 @@ use super::{
 };
 use crate::interface::codec::access::read_change;
 use crate::interface::codec::cell::read_federation;
-use crate::interface::codec::head::read_head;
+use crate::interface::codec::head::{read_clock, read_head};
 use crate::interface::codec::import::read_imports;
 use crate::interface::codec::job::read_job;
 use crate::interface::codec::key_record::{read_key, read_session};
@@ -17,8 +17,8 @@ use crate::interface::codec::session::read_native_session;
 use crate::interface::codec::znode::{read_tree_session, read_znode};
 use crate::interface::codec::{
     ByteReader, DecodeError, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_OF_CELL, SNAPSHOT_FORMAT_WITH_IMPORTS,
-    SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_MOVES, SNAPSHOT_FORMAT_WITH_SESSIONS,
-    SNAPSHOT_FORMAT_WITH_TIME_OF_DAY, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
+    SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_MOVES, SNAPSHOT_FORMAT_WITH_RECOVERY,
+    SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITH_TIME_OF_DAY, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
 };
 use crate::records::access::AccessState;
 use crate::records::head::Head;
@@ -168,7 +168,8 @@ impl LockTable {
 }
 
 fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCounts), DecodeError> {
-    let recovery = if reader.take_tag(SNAPSHOT_FORMAT) {
+    let clock = reader.take_tag(SNAPSHOT_FORMAT).then(|| read_clock(reader)).transpose()?;
+    let recovery = if reader.take_tag(SNAPSHOT_FORMAT_WITH_RECOVERY) {
         RecoveryState::read(reader)?
     } else {
         RecoveryState::default()
@@ -193,6 +194,7 @@ fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCount
     }
     let mut head = Head {
         has_had_sessions: found == SNAPSHOT_FORMAT_WITH_SESSIONS,
+        clock,
         time_of_day,
         imports: imports.into(),
         migrations: migrations.into(),

@@ -1,6 +1,7 @@
-//! When a job that has no run needs attention. One that runs only on weekdays must page nobody at the weekend.
+//! When a job that has no run needs attention. A calendar says that exactly. A job with a period may run only on weekdays, and must
+//! then page nobody at the weekend.
 
-use super::{DAY_MS, HOUR_MS, Job, Period};
+use super::{DAY_MS, HOUR_MS, Job, Occurrence, Period};
 use core::ops::{Range, RangeInclusive};
 
 const WEEK_MS: u64 = 7 * DAY_MS;
@@ -22,7 +23,22 @@ impl Job {
 
     /// Whether a job that has no run should have had one by this time.
     pub(crate) fn is_overdue(&self, at_ms: u64) -> bool {
+        if let Some(occurrence) = self.occurrence {
+            return at_ms > occurrence.overdue_ms || self.has_missed(occurrence, at_ms);
+        }
         self.is_kept_from_running(at_ms) || self.overdue_at_ms().is_some_and(|overdue_ms| at_ms > overdue_ms)
+    }
+
+    /// Whether starts have come for a scheduled time, and another holder has kept them from running for too long.
+    fn has_missed(&self, occurrence: Occurrence, at_ms: u64) -> bool {
+        let Occurrence { previous_ms, scheduled, .. } = occurrence;
+        let last_ms =
+            self.last_success.as_ref().map(|last| last.run.scheduled.map_or(last.ended_ms, |time| time.ms));
+        let patience_ms =
+            Occurrence::patience_ms(scheduled.ms.saturating_sub(previous_ms).min(self.gap_ms()));
+        let is_late = at_ms > scheduled.ms.saturating_add(patience_ms);
+        !self.is_done
+            && last_ms.is_none_or(|last_ms| last_ms < previous_ms || (last_ms < scheduled.ms && is_late))
     }
 
     /// Starts move the due time on even if an ordinary lock is in their way, so only the last success shows that.

@@ -22,8 +22,9 @@ const REPEATING_COLUMNS: usize = 4;
 /// The codes of how a request ended. A lower code is an index into [`LeaseEnd::ALL`].
 const TIMED_OUT: usize = LeaseEnd::ALL.len();
 const CANCELLED: usize = TIMED_OUT + 1;
+const JOB_DONE: usize = CANCELLED + 1;
 /// This code and higher ones, less this, are indexes into [`SessionEnd::ALL`].
-const SESSION: usize = CANCELLED + 1;
+const SESSION: usize = JOB_DONE + 1;
 
 /// All outcomes, the oldest first. Each has a number, which wraps around and isn't in snapshots. A clone shares them.
 #[derive(Clone, Debug, Default)]
@@ -102,7 +103,7 @@ impl OutcomeQueue {
 fn pack(outcomes: &[OutcomeRecord]) -> PackedRows<COLUMNS> {
     let lease_of = |end| match end {
         RequestEnd::Lease { token, lease, .. } => Some((token.get(), lease)),
-        RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::Session(_) => None,
+        RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::JobDone | RequestEnd::Session(_) => None,
     };
     // An outcome without a lease gets that of another, which widens no column.
     let filler = outcomes.iter().find_map(|outcome| lease_of(outcome.end)).unwrap_or_default();
@@ -114,6 +115,7 @@ fn pack(outcomes: &[OutcomeRecord]) -> PackedRows<COLUMNS> {
                 RequestEnd::Lease { how, .. } => how as usize,
                 RequestEnd::TimedOut => TIMED_OUT,
                 RequestEnd::Cancelled => CANCELLED,
+                RequestEnd::JobDone => JOB_DONE,
                 RequestEnd::Session(how) => SESSION + how as usize,
             };
             // The arguments include the resource, so the two repeat together.
@@ -150,6 +152,7 @@ fn unpack(row: [u64; COLUMNS]) -> OutcomeRecord {
         end: match end as usize {
             TIMED_OUT => RequestEnd::TimedOut,
             CANCELLED => RequestEnd::Cancelled,
+            JOB_DONE => RequestEnd::JobDone,
             code @ SESSION.. => RequestEnd::Session(SessionEnd::ALL[code - SESSION]),
             how => RequestEnd::Lease { how: LeaseEnd::ALL[how], token: token(), lease },
         },
@@ -170,7 +173,7 @@ mod tests {
         let ends = LeaseEnd::ALL.map(|how| RequestEnd::Lease { how, token: Revision::MAX.token(), lease: 7 });
         let ends = ends
             .into_iter()
-            .chain([RequestEnd::TimedOut, RequestEnd::Cancelled])
+            .chain([RequestEnd::TimedOut, RequestEnd::Cancelled, RequestEnd::JobDone])
             .chain(SessionEnd::ALL.map(RequestEnd::Session));
         for (step, end) in (0..20_000).zip(ends.cycle()) {
             // The first 10,000 outcomes have distinct times; later ones share theirs.

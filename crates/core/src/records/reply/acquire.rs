@@ -1,6 +1,6 @@
 //! Replies to an acquire: a grant, or what stands in its way.
 
-use crate::records::job::JobRefusal;
+use crate::records::job::{JobRefusal, ScheduledTime};
 use crate::records::obstacle::{Obstacle, OverLimit};
 use crate::records::repeated::Repeated;
 use crate::records::session::GrantInSession;
@@ -27,6 +27,8 @@ pub struct Grant {
     pub repeated: Repeated,
     /// What a lease in a session has besides.
     pub session: Option<GrantInSession>,
+    /// The time of its calendar that the run of a job stands for.
+    pub scheduled: Option<ScheduledTime>,
     /// The resources that it has got of a pool, in order of name.
     pub chosen: Option<Arc<[ResourceName]>>,
 }

@@ -75,6 +75,7 @@ impl LockTable {
             | Command::Detach(_)
             | Command::Abandon(_)
             | Command::Session(_)
+            | Command::SetClock(_)
             | Command::TakeOver
             | Command::RaiseRevision(_)
             | Command::RaiseFeatureLevel(_)

@@ -1,7 +1,9 @@
 //! What can be read of jobs.
 
+use crate::records::holding::Holding;
 use crate::records::job::{EndedRun, Job, Run};
 use crate::state::view::View;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use kunci_types::{ResourceName, Schedule};
 
@@ -48,13 +50,19 @@ pub struct JobView {
     pub resource: ResourceName,
     pub schedule: Schedule,
     pub state: JobState,
+    /// How many runs this period may have.
+    pub attempts_max: Option<u32>,
     /// The runs that were granted in this period.
     pub attempts: u32,
-    /// When the next period is due. Without a period, it is when the job is no longer done, if it is done.
+    /// When the pause after a failed run ends.
+    pub retry_at_ms: Option<u64>,
+    /// When the next period is due. With neither calendar nor period, it is when the job is no longer done, if it is done.
     pub due_ms: Option<u64>,
     pub run: Option<Run>,
     pub last_success: Option<EndedRun>,
     pub last_failure: Option<EndedRun>,
+    /// The last runs that have ended, the newest first. Only [`View::job`] has them.
+    pub runs: Option<Arc<[EndedRun]>>,
     /// How many requests wait for its resource.
     pub standbys: u64,
 }
@@ -62,7 +70,8 @@ pub struct JobView {
 impl View<'_> {
     /// The job of a resource at this time of day.
     pub fn job(&self, resource: &ResourceName, time_of_day_ms: u64) -> Option<JobView> {
-        Some(self.job_view(self.store.job(resource)?, time_of_day_ms))
+        let job = self.store.job(resource)?;
+        Some(JobView { runs: Some(job.ended_runs()), ..self.job_view(job, time_of_day_ms) })
     }
 
     /// The jobs whose names begin with `prefix` and come after `after`, in order of name; at most `limit`. In a cell, they may
@@ -75,12 +84,18 @@ impl View<'_> {
     }
 
     fn job_view(&self, job: &Job, at_ms: u64) -> JobView {
-        let has_period = job.schedule.every_ms().is_some();
+        let has_period = job.schedule.at_least_ms().is_none();
         JobView {
             resource: job.name.clone(),
-            schedule: job.schedule,
+            schedule: job.schedule.clone(),
             state: self.state_of(job, at_ms),
-            attempts: job.attempts,
+            attempts_max: job.attempts_bound(),
+            // Repeats are granted beyond the bound.
+            attempts: job.attempts.min(job.attempts_bound().unwrap_or(u32::MAX)),
+            retry_at_ms: job
+                .retry_at_ms()
+                .filter(|ms| *ms > at_ms && self.holdings_at(&job.name).any(Holding::is_pause)),
+            runs: None,
             due_ms: (has_period || job.is_done).then_some(job.period.due_ms),
             run: self.run_of(job).map(|current| current.run.clone()),
             last_success: job.last_success.clone(),
@@ -91,7 +106,7 @@ impl View<'_> {
 
     fn state_of(&self, job: &Job, at_ms: u64) -> JobState {
         let token = |ended: &Option<EndedRun>| ended.as_ref().map(|ended| ended.run.token);
-        let has_period = job.schedule.every_ms().is_some();
+        let has_period = job.schedule.at_least_ms().is_none();
         match self.run_of(job) {
             Some(run) if has_period && at_ms > run.due_ms => JobState::Hanging,
             Some(_) => JobState::Running,

@@ -99,7 +99,7 @@ impl LockTable {
                 let delays: Vec<_> = self.holdings_at(name).map(|one| self.delay_of_holding(one)).collect();
                 let key = self.store.key(name).filter(|key| !key.is_channel());
                 let key = key.map(|key| self.restored_key(key, skipped));
-                let job = self.store.job(name).map(|job| job.restored(self.now()));
+                let job = self.store.job(name).map(|job| job.restored(self.now(), self.feature_level()));
                 self.discard(effects, name);
                 job.into_iter().for_each(|job| self.store.put_job(job));
                 delays.iter().for_each(|delay| self.put_holding(delay));

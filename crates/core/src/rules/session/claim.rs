@@ -44,7 +44,9 @@ impl LockTable {
     pub(crate) fn remembered_end(&self, secret: SecretHash) -> Option<SessionFault> {
         match self.store.outcome(&RequestKey::of_session(secret))?.end {
             RequestEnd::Session(how) => Some(SessionFault::Ended(how)),
-            RequestEnd::Lease { .. } | RequestEnd::TimedOut | RequestEnd::Cancelled => None,
+            RequestEnd::Lease { .. } | RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::JobDone => {
+                None
+            }
         }
     }
 

@@ -158,7 +158,7 @@ impl LockTable {
             broken("I10: a lease ends with a session that hasn't ended")
         };
         let ending = match &ending {
-            SessionEnding::Released => LeaseEnding::Released(None),
+            SessionEnding::Released => LeaseEnding::Released(None, None),
             // Writes of a dead process may still be on their way, so the lock-delay applies after a guardian's end too.
             SessionEnding::Expired | SessionEnding::Exited => LeaseEnding::Expired,
             SessionEnding::Forced(reason, until) => {

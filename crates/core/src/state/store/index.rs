@@ -29,10 +29,19 @@ pub(crate) struct Index {
     pub(crate) joint_leases: BTreeSet<(LeaseId, FencingToken)>,
     /// When the record of each job is forgotten.
     pub(crate) job_deadlines: BTreeSet<(ClusterTime, ResourceName)>,
+    /// The delays and standbys that end at a time of day, by that time in ms since 1970, and by their token or place.
+    pub(crate) day_ends: BTreeMap<(u64, Revision), DayEnd>,
     pub(crate) keys: KeyIndex,
     pub(crate) sessions: SessionIndex,
     pub(crate) tree: TreeIndex,
     pub(crate) usage: Usage,
+}
+
+/// What ends at a time of day.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum DayEnd {
+    Delay(ResourceName, FencingToken),
+    Standby(Arc<LeaseTerms>),
 }
 
 impl Index {
@@ -52,6 +61,10 @@ impl Index {
             let Some(holding @ Holding { terms, token, until, .. }) = holding else { continue };
             if !same_end {
                 self.deadlines.set(delta, (*until, *token), terms.locks.first());
+            }
+            if let Some(end_ms) = holding.kind.day_end_ms() {
+                let delay = DayEnd::Delay(terms.locks.first().clone(), *token);
+                delta.set(&mut self.day_ends, (end_ms, token.revision()), &delay);
             }
             if same_kind {
                 continue;
@@ -116,6 +129,9 @@ impl Index {
         let Some(waiter @ Waiter { terms, place, .. }) = record.waiter() else { return };
         self.sessions.waiter(waiter, delta);
         delta.set(&mut self.waits, (waiter.due(), *place), terms);
+        if let Some(end_ms) = waiter.role.day_end_ms() {
+            delta.set(&mut self.day_ends, (end_ms, *place), &DayEnd::Standby(terms.clone()));
+        }
         self.queues.waiter(waiter, delta, is_leased);
     }
 }

@@ -58,7 +58,9 @@ impl OutcomeKey {
             RequestEnd::Lease { token, lease, .. } => {
                 [request, Some(Self::Lease(lease)), Some(Self::Token(token))]
             }
-            RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::Session(_) => [request, None, None],
+            RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::JobDone | RequestEnd::Session(_) => {
+                [request, None, None]
+            }
         }
     }
 

@@ -110,8 +110,8 @@ impl Usage {
                     delta.count(&mut self.held[terms.locks.mode().name() as usize]);
                 }
             }
-            HoldingKind::StaysClosed => {}
-            HoldingKind::LockDelay => return,
+            HoldingKind::StaysClosed(_) => {}
+            HoldingKind::LockDelay | HoldingKind::Pause(_) => return,
         }
         self.leases.count(terms, terms.address.map(ClientNetwork::of), delta);
     }
@@ -144,13 +144,15 @@ impl Usage {
     }
 
     pub(super) fn job(&mut self, job: &Job, delta: Delta) {
-        self.state.count(NamespaceBucket::of(&job.name), job.source, state_bytes::of_job(&job.name), delta);
+        self.state.count(NamespaceBucket::of(&job.name), job.source, state_bytes::of_job(job), delta);
     }
 
     pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {
         let terms = record.terms();
-        if record.waiter().is_some() {
-            self.state.count_terms(terms, state_bytes::of_waiter(terms), delta);
+        if let Some(waiter) = record.waiter() {
+            let bytes = state_bytes::of_waiter(terms)
+                + waiter.role.start().map_or(0, |start| state_bytes::of_start(start));
+            self.state.count_terms(terms, bytes, delta);
             self.waiters.count(terms, terms.source, delta);
         } else {
             self.state.count_terms(terms, state_bytes::of_lease(terms), delta);

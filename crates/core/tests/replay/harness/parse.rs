@@ -37,6 +37,7 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
             proof: proof(words[1], names),
             close_for: close_for(words, "close"),
             session: super::sessions::named(words),
+            report: super::jobs::report(words),
         }),
         "remove-job" => Command::RemoveJob(resource(words[0])),
         "transfer" => Command::Transfer(transfer(words, names)),
@@ -84,6 +85,7 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
             Command::Session(super::sessions::command(verb, words))
         }
         "import" => Command::Import(super::import::command(words).into()),
+        "clock" => Command::SetClock(super::jobs::time_of_day_ms(words[0])),
         "take-over" => Command::TakeOver,
         "policy" => Command::SetPolicy(set_policy(words, table)),
         "configure" => Command::Configure(configure(words, table).into()),
@@ -109,7 +111,7 @@ fn acquire(words: &[&str], names: &mut Names) -> Acquire {
         caller,
         owner,
         lasts: if words.contains(&"until-released") { LeaseLasts::UntilReleased } else { LeaseLasts::ForTtl },
-        job: super::jobs::start(words),
+        job: super::jobs::start(words).map(Into::into),
         request_id_from: if words.contains(&"server-id") {
             RequestIdFrom::Server
         } else {

@@ -31,6 +31,7 @@ pub(crate) fn read(table: &LockTable, reading: &str) -> String {
                 .map(|held| format!("{}{}", held.owner, field("in", held.hold_remaining_ms)))
                 .collect()
         }
+        ["runs", name] => super::jobs::runs(table, name),
         ["jobs", at] => super::jobs::all(table, at),
         ["forced", name] => {
             let forced = view.forced_holders(&resource(name));

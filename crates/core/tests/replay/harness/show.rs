@@ -110,6 +110,7 @@ fn reply(reply: &Reply, names: &Names) -> String {
             RaiseRevisionReply::AlreadyAbove => "already above".to_owned(),
             RaiseRevisionReply::TooHigh { max } => format!("refused: at most {max}"),
         },
+        Reply::SetClock => "set".to_owned(),
         Reply::RemoveJob(reply) => format!("{reply:?}"),
         Reply::RaiseFeatureLevel(level) => format!("level {level}"),
         Reply::ChangeAccess(reply) => match reply {
@@ -148,6 +149,7 @@ pub(crate) fn obstacle(by: &Obstacle) -> String {
     match by {
         Obstacle::Closed(view) => format!("under {}", closure(view)),
         Obstacle::Held(by) => held(by),
+        Obstacle::Pause { remaining_ms } => format!("pause left={remaining_ms}"),
         Obstacle::LockDelay { remaining_ms, is_released } => {
             format!("lock-delay left={remaining_ms}{}", if *is_released { " released" } else { "" })
         }
@@ -188,11 +190,12 @@ fn show_grant(grant: &Grant, names: &Names) -> String {
         .as_deref()
         .map(|names| names.iter().map(ToString::to_string).collect::<Vec<_>>().join(","));
     format!(
-        "granted token={} lease={} left={} ttl={}{}{}{}{}{}",
+        "granted token={} lease={} left={} ttl={}{}{}{}{}{}{}",
         grant.token,
         names.of_lease(&grant.lease_id),
         grant.remaining_ms,
         grant.ttl_ms,
+        field("for", grant.scheduled.map(|time| super::jobs::time(time.ms))),
         field("got", chosen),
         show_mode(grant.mode),
         epoch(grant.fence_epoch, grant.token),

@@ -44,6 +44,7 @@ async fn modes_transfers_and_closures_are_recorded_and_found() {
             proof: Proof::LeaseId(lease(1)),
             close_for,
             session: None,
+            report: None,
         }),
         Command::Open(OpenResources::Resource(pool)),
     ]));

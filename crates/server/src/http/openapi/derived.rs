@@ -32,6 +32,7 @@ use utoipa::OpenApi;
         jobs::jobs,
         jobs::job,
         jobs::remove_job,
+        jobs::job_series,
         closures::closures,
         closures::put_closure,
         closures::delete_closure,

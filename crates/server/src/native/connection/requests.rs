@@ -196,31 +196,24 @@ impl<S: ClientStream> Connection<'_, S> {
         let expected = || LINES_AT_ONCE.min(1 + self.lines.count());
         let change = match request {
             Request::Acquire(Acquire {
-                locks,
-                ttl,
-                wait,
-                request_id,
-                owner: given,
-                lock_delay,
-                schedule,
-                ..
+                locks, ttl, wait, request_id, owner: given, lock_delay, job, ..
             }) => {
                 let wait = match wait {
                     WaitFor::Once => Wait::Try,
                     WaitFor::UpToMs(ms) => Wait::UpToMs(ms),
                     // The end of its period limits a standby's wait.
-                    WaitFor::AsLongAsAllowed if schedule.is_some() => Wait::UpToMs(Wait::NO_LIMIT_MS),
+                    WaitFor::AsLongAsAllowed if job.is_some() => Wait::UpToMs(Wait::NO_LIMIT_MS),
                     WaitFor::AsLongAsAllowed => service.wait_without_limit(request_id.as_ref()),
                 };
                 let owner = owner(given);
                 Change::Acquire(
-                    AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata, schedule },
+                    AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata, job },
                     None,
                     session,
                 )
             }
-            Request::Release { key, proof, close_for } => {
-                Change::Release(key, ReleaseArguments { proof, close_for }, session)
+            Request::Release { key, proof, close_for, cause } => {
+                Change::Release(key, ReleaseArguments { proof, close_for, cause }, session)
             }
             Request::Cancel { key, request_id, owner: given } => {
                 Change::Cancel(key, Cancelled { owner: owner(given), request_id })

@@ -111,14 +111,12 @@ impl Service {
         Ok(())
     }
 
-    /// Fails if this cell may have jobs, and the target can't take them. After the seal, the names would wait for its upgrade.
+    /// Fails if the target may not know this cell's records, which is possible from the level of jobs on. After the seal, the names would wait for its upgrade.
     pub(super) async fn check_level_of(&self, target: CellNumber) -> Result<(), Box<Problem>> {
-        let needed = FeatureLevel::JOBS;
-        let cluster = self.federation().and_then(|view| view.cell(target).map(|cell| cell.cluster));
-        let fit = || self.cell.fit_for_jobs.lock().unwrap_or_else(PoisonError::into_inner);
-        if self.replica.local_view(LockTable::feature_level).value < needed
-            || cluster.is_some_and(|cluster| fit().contains(&cluster))
-        {
+        let needed = self.replica.local_view(LockTable::feature_level).value;
+        let cluster = self.federation().and_then(|view| view.cell(target).map(|cell| (cell.cluster, needed)));
+        let fit = || self.cell.at_level.lock().unwrap_or_else(PoisonError::into_inner);
+        if needed < FeatureLevel::JOBS || cluster.is_some_and(|cluster| fit().contains(&cluster)) {
             return Ok(());
         }
         let found = match self.ask_cell(target, CellQuestion::Level, Vec::new()).await {

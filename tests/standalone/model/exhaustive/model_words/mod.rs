@@ -102,7 +102,7 @@ impl Bound {
 
     fn release(&self, fixture: &Fixture, request: usize, close_for: Option<CloseFor>) -> Command {
         let (resource, proof) = (self.named(request), Proof::LeaseId(granted(fixture, request)));
-        Command::Release(Release { resource, proof, close_for, session: None })
+        Command::Release(Release { resource, proof, close_for, session: None, report: None })
     }
 
     /// Transfers the lease to its own owner, because the checker identifies a request by its owner.

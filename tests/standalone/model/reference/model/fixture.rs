@@ -41,6 +41,7 @@ impl Fixture {
                 proof: shown.proof(reference),
                 close_for: ms.map(CloseFor::from_ms),
                 session: None,
+                report: None,
             }),
             Step::Cancel { whose, resource } => {
                 let request = self.request(whose, reference);

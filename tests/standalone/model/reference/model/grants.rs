@@ -167,6 +167,7 @@ impl Reference {
             repeated,
             session: None,
             chosen: lease.terms.locks.chosen_members().cloned(),
+            scheduled: None,
         }
     }
 

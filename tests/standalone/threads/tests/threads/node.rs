@@ -148,7 +148,13 @@ pub(crate) fn proof(client: u8) -> Proof {
 }
 
 pub(crate) fn release(client: u8) -> Command {
-    Command::Release(Release { resource: resource(), proof: proof(client), close_for: None, session: None })
+    Command::Release(Release {
+        resource: resource(),
+        proof: proof(client),
+        close_for: None,
+        session: None,
+        report: None,
+    })
 }
 
 pub(crate) fn renew(client: u8) -> Command {

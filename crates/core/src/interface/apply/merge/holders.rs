@@ -76,13 +76,13 @@ impl LockTable {
             Some((HoldingKind::Lease(_), own)) if own.until < until => {
                 self.put_holding(&own.with(until, HoldingKind::Lease(lease)));
             }
-            Some((HoldingKind::Lease(_) | HoldingKind::StaysClosed, _)) => {}
+            Some((HoldingKind::Lease(_) | HoldingKind::StaysClosed(_), _)) => {}
             // It was forced here, and its holder may have renewed it at the other side.
             Some((HoldingKind::LockDelay, own)) if self.awaits_holder(&own) => {
                 let end = self.end_of_holding(&theirs.with(until, theirs.kind));
                 self.put_holding(&own.with(own.until.max(end.plus_ms(terms.lock_delay.as_ms())), own.kind));
             }
-            Some((HoldingKind::LockDelay, _)) | None => {
+            Some((HoldingKind::LockDelay | HoldingKind::Pause(_), _)) | None => {
                 self.merge_lease(effects, &theirs.with(until, HoldingKind::Lease(lease)));
             }
         }

@@ -47,7 +47,11 @@ impl LockTable {
             ShardRecord::Job(_) if crate::injected::is(crate::injected::Bug::JobStaysInMove) => {}
             ShardRecord::Job(mut job) => {
                 (job.seen.0, job.forget_at) = (self.now(), self.own_time(job.forget_at, part.now));
-                self.store.put_job(if is_after_loss { job.restored(self.now()) } else { job });
+                self.store.put_job(if is_after_loss {
+                    job.restored(self.now(), self.feature_level())
+                } else {
+                    job
+                });
             }
             ShardRecord::Znode(znode) => self.take_znode(effects, znode, part.now),
         }

@@ -178,7 +178,7 @@ impl SentCall {
         let key = ResourceName::parse(&self.scope).ok()?;
         match &self.content {
             CallContent::Acquire { owner, request, ttl_ms, wait_ms } => Some(Request::Acquire(Acquire {
-                schedule: None,
+                job: None,
                 locks: key.clone().into(),
                 key,
                 ttl: Some(Ttl::from_ms(*ttl_ms)),
@@ -191,6 +191,7 @@ impl SentCall {
                 key,
                 proof: Proof::LeaseId(parse_lease_id(lease).ok()?),
                 close_for: None,
+                cause: None,
             }),
             CallContent::Status => Some(Request::Status { key }),
             CallContent::TransferToLimited(_) | CallContent::List | CallContent::ReadAccess => None,
