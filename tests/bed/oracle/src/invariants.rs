@@ -26,6 +26,7 @@ mod script;
 mod timing;
 
 pub use falsified::{Falsification, falsify};
+pub use s7_lease_time::ClockStep;
 pub use s10_access::check_access;
 pub use timing::{HandOver, hand_overs};
 
@@ -112,10 +113,11 @@ pub fn check_history(calls: &[RecordedCall], seed: u64) -> (Summary, Vec<Breach>
 }
 
 /// Checks all rules that use the log positions of the answers. It skips the linearizability search, which may give up without a
-/// result.
+/// result. `clock_steps` are the steps ahead that the cluster's time of day has made.
 #[must_use]
-pub fn check_in_order(calls: &[RecordedCall]) -> (Summary, Vec<Breach>) {
-    let facts = HistoryFacts::read(calls);
+pub fn check_in_order(calls: &[RecordedCall], clock_steps: &[ClockStep]) -> (Summary, Vec<Breach>) {
+    let mut facts = HistoryFacts::read(calls);
+    facts.clock_steps = clock_steps;
     (summary(calls, &facts), breaches(&facts))
 }
 

@@ -13,8 +13,8 @@ pub use history::{
     PrefixRight, RecordedAnswer, RecordedCall, RecordedOutcome, RulesChange, RulesVerdict, TokenRights,
 };
 pub use invariants::{
-    Breach, Falsification, HandOver, Summary, check_access, check_history, check_in_order, falsify,
-    hand_overs,
+    Breach, ClockStep, Falsification, HandOver, Summary, check_access, check_history, check_in_order,
+    falsify, hand_overs,
 };
 pub use random::Random;
 pub use recorder::{ANSWER_WITHIN, RecordingClient, TestedCluster, call_unrecorded};

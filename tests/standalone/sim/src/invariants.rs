@@ -54,6 +54,7 @@ mod s9_fence;
 pub(crate) mod session_leaks;
 pub(crate) mod session_losses;
 mod sessions;
+mod time_of_day;
 mod znode_history;
 mod znode_watches;
 mod znodes;
@@ -215,7 +216,10 @@ pub(crate) fn check_all(sim: &Simulation, gathered: &LoadRecord) {
     }
     let is_quorum = sim.plan().cells.is_none() && sim.plan().priority.is_none();
     let calls = if is_quorum { &gathered.calls[..] } else { &[] };
-    let (summary, breaches) = check_in_order(&retry_window::within_window(calls, gathered.retry_window_ms));
+    let (summary, breaches) = check_in_order(
+        &retry_window::within_window(calls, gathered.retry_window_ms),
+        &sim.watched().time_of_day.steps,
+    );
     let committed = CommittedHistory::of(sim);
     if is_quorum {
         sim.counts().add_path(RarePath::WindowOver, retry_window::new_beginnings(&committed).len() as u64);

@@ -15,7 +15,7 @@ const KEYS_ONE_OF: u64 = 8;
 /// One of this many runs has ZooKeeper clients.
 const ZNODES_ONE_OF: u64 = 8;
 
-/// One of this many runs has fleets that start jobs, unless it has old data.
+/// One of this many runs has fleets that start jobs. Of the runs with old data, those have them that are upgraded.
 const JOBS_ONE_OF: u64 = 4;
 
 /// Two of this many runs have programs with native sessions, one for each [`SessionTrial`].
@@ -324,6 +324,7 @@ impl Plan {
             1 => 1_000,
             _ => 0,
         };
+        let has_old_data = seed % OLD_DATA_ONE_OF == 1;
         Self {
             seed,
             nodes,
@@ -351,8 +352,8 @@ impl Plan {
             has_local_reads: seed / ZNODES_ONE_OF % 3 == 1,
             // The checks need the nodes' hooks to tell a raise of the tokens from a gap in the recorded events.
             imports: cfg!(kunci_inject),
-            has_jobs: seed.is_multiple_of(JOBS_ONE_OF) && seed % OLD_DATA_ONE_OF != 1,
-            has_pools: seed % POOLS_ONE_OF == 3 && seed % OLD_DATA_ONE_OF != 1,
+            has_jobs: seed.is_multiple_of(if has_old_data { UPGRADES_ONE_OF } else { JOBS_ONE_OF }),
+            has_pools: seed % POOLS_ONE_OF == 3 && !has_old_data,
             sessions: match seed % SESSIONS_TWO_OF {
                 // The guards of the programs and the checks of their sessions need the nodes' hooks.
                 _ if !cfg!(kunci_inject) => None,
@@ -361,9 +362,9 @@ impl Plan {
                 _ => None,
             },
             upgrades: seed.is_multiple_of(UPGRADES_ONE_OF),
-            has_old_data: seed % OLD_DATA_ONE_OF == 1,
+            has_old_data,
             // As for imports, the checks need the nodes' hooks.
-            tokens_follow_clock: cfg!(kunci_inject) && seed % OLD_DATA_ONE_OF != 1 && seed % 7 == 5,
+            tokens_follow_clock: cfg!(kunci_inject) && !has_old_data && seed % 7 == 5,
             mixed_percent: random.between(30, 70),
             bug: "",
             priority: None,

@@ -195,6 +195,12 @@ pub enum RarePath {
     JobAttemptsUsed,
     /// The starts at one time of a crontab were checked on a cluster that served.
     JobPeriodChecked,
+    /// A job that had begun at feature level 9 was started at a higher level.
+    JobCrossedRaise,
+    /// The time of day ended the wait of a standby more than a second before cluster time would have.
+    JobStandbyEndedByDay,
+    /// A start was told that its job was done by another schedule.
+    JobOtherSchedule,
     /// A program got members of a pool, or a plain lock on them.
     PoolGranted,
     /// A request for a pool was repeated after its grant.
@@ -203,7 +209,7 @@ pub enum RarePath {
 
 impl RarePath {
     /// All of them.
-    pub const ALL: [Self; 37] = [
+    pub const ALL: [Self; 40] = [
         Self::LogFileBegun,
         Self::LogFilePurged,
         Self::SnapshotInstalled,
@@ -239,6 +245,9 @@ impl RarePath {
         Self::JobTakenOver,
         Self::JobAttemptsUsed,
         Self::JobPeriodChecked,
+        Self::JobCrossedRaise,
+        Self::JobStandbyEndedByDay,
+        Self::JobOtherSchedule,
         Self::PoolGranted,
         Self::PoolRepeated,
     ];

@@ -168,7 +168,7 @@ impl Simulation {
         if let Some(trial) = plan.sessions {
             workload::run_session_trial(self, trial).await;
         }
-        if plan.has_jobs {
+        if plan.has_jobs && !plan.has_old_data {
             workload::run_job_trial(self).await;
         }
         if let Some(priority) = plan.priority {
@@ -181,7 +181,7 @@ impl Simulation {
 
     /// Causes the faults and the upgrade of this cluster, and waits until they are over.
     pub(crate) async fn storm(self) {
-        tokio::join!(biased; faults::storm(&self), upgrade::run(&self));
+        tokio::join!(biased; faults::storm(&self), upgrade::run(&self), upgrade::raise_under_jobs(&self));
     }
 
     fn report(&self) -> SimulationReport {

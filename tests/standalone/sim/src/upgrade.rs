@@ -64,6 +64,18 @@ pub(crate) async fn skip_releases(sim: &Simulation) {
     if level < FeatureLevel::LOWEST_SERVED {
         sim.broken("level_served", || format!("{name} serves at feature level {level}"));
     }
+    while sim.plan().has_jobs && !raise_to(sim, FeatureLevel::JOBS).await {}
+}
+
+/// In a run with old data, jobs begin at the first level that has them. This gives them calendars in the middle of the faults.
+pub(crate) async fn raise_under_jobs(sim: &Simulation) {
+    let plan = sim.plan();
+    if plan.has_old_data && plan.has_jobs {
+        sleep(plan.storm / 2 + plan.lull).await;
+        let raising = async { while !raise_to(sim, FeatureLevel::SCHEDULES).await {} };
+        // If the faults prevent it, the upgrade raises the level later.
+        timeout(plan.storm / 2, raising).await.ok();
+    }
 }
 
 /// Upgrades every node, and ends soon after the faults.
@@ -81,7 +93,7 @@ pub(crate) async fn run(sim: &Simulation) {
         sim.names().into_iter().find(|name| level_of(sim, name) == Some(FeatureLevel::NEWEST))
     {
         // Some node still runs the old release, so this request to raise the feature level must be refused.
-        raise(sim).await;
+        raise_to(sim, NEXT_LEVEL).await;
         if let Some(claimed) = sim.claim_named(&name) {
             sim.stop(&claimed.name).await;
             sleep(STEP / 5).await;
@@ -90,7 +102,7 @@ pub(crate) async fn run(sim: &Simulation) {
         sleep(STEP).await;
     }
     count.abort();
-    raise(sim).await;
+    raise_to(sim, NEXT_LEVEL).await;
 }
 
 /// Raises the level in a run without faults, unless that has been done.
@@ -104,7 +116,7 @@ pub(crate) async fn finish(sim: &Simulation) {
     };
     let raising = async {
         while !sim.names().iter().all(is_raised) {
-            raise(sim).await;
+            raise_to(sim, NEXT_LEVEL).await;
             sleep(STEP).await;
         }
     };
@@ -113,9 +125,11 @@ pub(crate) async fn finish(sim: &Simulation) {
     }
 }
 
-async fn raise(sim: &Simulation) {
-    sim.ask_leader(|replica| async move { replica.raise_feature_level(NEXT_LEVEL, Origin::UNKNOWN).await })
-        .await;
+/// Asks once for a level, and returns whether the cluster has it now.
+async fn raise_to(sim: &Simulation, level: FeatureLevel) -> bool {
+    sim.ask_leader(|replica| async move { replica.raise_feature_level(level, Origin::UNKNOWN).await })
+        .await
+        .is_some()
 }
 
 /// The level that a machine's last process knew.

@@ -3,8 +3,8 @@
 //! Answers without a place in that order (no leader, no quorum, unknown outcome) and calls without an answer aren't facts, but
 //! they may explain some.
 
-use super::Breach;
 use super::leases::{GrantedLease, GrantedLeases};
+use super::{Breach, ClockStep};
 use crate::history::{AskedMode, Operation, ParsedAnswer, Position, RecordedCall};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +25,7 @@ pub(super) struct HistoryFacts<'a> {
     by_resource: BTreeMap<String, Vec<usize>>,
     leases: GrantedLeases<'a>,
     unreadable: Vec<Breach>,
+    pub(super) clock_steps: &'a [ClockStep],
 }
 
 impl<'a> HistoryFacts<'a> {
@@ -35,6 +36,7 @@ impl<'a> HistoryFacts<'a> {
             by_resource: BTreeMap::new(),
             leases: GrantedLeases::default(),
             unreadable: Vec::new(),
+            clock_steps: &[],
         };
         let touched: BTreeSet<&str> = calls.iter().flat_map(|call| call.op.resources()).collect();
         calls.iter().for_each(|call| facts.take(call, &touched));

@@ -1,12 +1,22 @@
 //! S7: a lease's resources aren't granted to anybody else until it is released, or until its TTL since the last acknowledged
 //! renewal and then its lock-delay have passed. If a release asks to keep them closed for a time, they aren't granted in that
-//! time.
+//! time. A closing time also goes by the time of day, so a step ahead of the wall clocks shortens it by that step. No lease is
+//! shortened.
 
 use super::Breach;
 use super::facts::{Fact, HistoryFacts};
 use super::leases::GrantedLease;
 use super::lifetime::{at_least_us, guaranteed_until_us, possible_ends, steps_us};
 use crate::history::{Operation, ParsedAnswer, Position, RecordedCall};
+
+/// A step ahead of the time of day that a majority of the nodes agrees on. Time that passes in an outage is no step.
+#[derive(Clone, Copy, Debug)]
+pub struct ClockStep {
+    /// When the cluster followed it, on the clock of the history.
+    pub at_us: u64,
+    /// Its length.
+    pub by_us: u64,
+}
 
 pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let mut breaches = Vec::new();
@@ -43,18 +53,27 @@ fn holds_until_us(facts: &HistoryFacts<'_>, lease: &GrantedLease<'_>, fact: &Fac
     let next = Position { place: fact.at.place.saturating_add(1), ..fact.at };
     let mut until_us =
         guaranteed_until_us(facts, lease, next).map_or(0, |until_us| until_us + steps_us(lease.delay_ms));
+    let steps =
+        facts.clock_steps.iter().filter(|step| (lease.asked_us..=fact.call.ended_us).contains(&step.at_us));
+    let stepped_us = steps.map(|step| step.by_us).sum();
     let mut answers = lease.releases.iter().filter_map(|release| release.answer());
     if answers.any(|answer| answer.body["released"] == true) {
         // The lease was released, so it didn't expire.
-        until_us = until_us.max(closed_until_us(lease, lease.releases.iter().copied()));
+        until_us = until_us.max(closed_until_us(lease, lease.releases.iter().copied(), stepped_us));
     }
-    until_us.min(closed_until_us(lease, possible_ends(lease, fact.call)))
+    until_us.min(closed_until_us(lease, possible_ends(lease, fact.call), stepped_us))
 }
 
 /// The earliest time at which the lease's resources can be granted again after one of these releases or transfers.
-fn closed_until_us<'a>(lease: &GrantedLease<'_>, ends: impl Iterator<Item = &'a RecordedCall>) -> u64 {
+fn closed_until_us<'a>(
+    lease: &GrantedLease<'_>,
+    ends: impl Iterator<Item = &'a RecordedCall>,
+    stepped_us: u64,
+) -> u64 {
     let until = ends.map(|end| match end.op {
-        Operation::Release { close_ms: close_ms @ 1.., .. } => lease.asked_us + at_least_us(close_ms),
+        Operation::Release { close_ms: close_ms @ 1.., .. } => {
+            lease.asked_us + at_least_us(close_ms).saturating_sub(stepped_us)
+        }
         _ => 0,
     });
     until.min().unwrap_or(u64::MAX)
@@ -142,6 +161,22 @@ mod tests {
             script.at(600, ms).grant_in("r", permits(count, 3), (3, 3), (12, 0));
 
             assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "{count:?}, {ms:?}");
+        }
+    }
+
+    #[test]
+    fn a_step_ahead_shortens_a_closing_time_by_its_length_if_it_comes_within_it() {
+        for (step_ms, ms, breaches) in [(700, 1_100, 0), (700, 1_000, 1), (50, 1_100, 1), (1_200, 1_100, 1)] {
+            let mut script = Script::new();
+            script.at(100, 110).grant("r", "a", 1, (10, 0));
+            script.at(500, 510).released_closing("r", 1, 3_000, (11, 0));
+            script.at(600, ms).grant("r", "b", 3, (12, 0));
+            let (calls, clock_steps) =
+                (script.calls(), [ClockStep { at_us: step_ms * 1_000, by_us: 2_000_000 }]);
+            let mut facts = HistoryFacts::read(&calls);
+            facts.clock_steps = &clock_steps;
+
+            assert_eq!(check(&facts).len(), breaches, "{step_ms:?}, {ms:?}");
         }
     }
 

@@ -4,6 +4,7 @@
 
 use super::priority::Lineages;
 use super::sessions::SessionLedger;
+use super::time_of_day::TimeOfDayRecord;
 #[cfg(kunci_inject)]
 use super::{one_leader, s4_quorum};
 #[cfg(kunci_inject)]
@@ -11,7 +12,7 @@ use crate::disk::Disk;
 #[cfg(kunci_inject)]
 use crate::simulation::Simulation;
 #[cfg(kunci_inject)]
-use crate::workload::LARGE_TABLE;
+use crate::workload::{LARGE_TABLE, now_us};
 #[cfg(kunci_inject)]
 use kunci_core::{LockTable, command::Command, event::EventKind, reply::AppliedEntry};
 #[cfg(kunci_inject)]
@@ -59,6 +60,7 @@ pub(crate) struct ApplyRecord {
     pub(super) lineages: Lineages,
     /// The native sessions of a quorum cluster.
     pub(crate) sessions: SessionLedger,
+    pub(super) time_of_day: TimeOfDayRecord,
 }
 
 impl ApplyRecord {
@@ -170,6 +172,9 @@ impl Watching for ApplyWatcher {
     fn applied(&self, index: LogIndex, commands: &[Command], results: &AppliedEntry, table: &LockTable) {
         let sim = &self.cluster();
         sim.watched().note_raises(results);
+        if sim.plan().priority.is_none() {
+            sim.watched().time_of_day.take_note(index, commands, results, table, now_us(sim));
+        }
         if sim.plan().cells.is_some() {
             sim.ledger().check_entry(sim, index, results, table);
         }

@@ -25,6 +25,8 @@ pub(super) struct CommittedEvent {
     pub(super) change: ResourceChange,
     /// Cluster time in ms.
     pub(super) at_ms: u64,
+    /// For a release with a closing time: the cluster time at which the time of day has ended that, if it has.
+    pub(super) day_end_ms: Option<u64>,
 }
 
 impl CommittedEvent {
@@ -58,6 +60,17 @@ impl CommittedHistory {
             let changes = changes.map(|(revision, _)| *revision).collect();
             (events.iter().map(|(revision, event)| (*revision, happened(event))).collect(), changes)
         });
+        for (revision, event) in &mut by_revision {
+            if let Some(CommittedEvent {
+                change: ResourceChange::Released { closed_ms: Some(ms), .. },
+                at_ms,
+                day_end_ms,
+                ..
+            }) = event
+            {
+                *day_end_ms = sim.watched().time_of_day.end_of_closing_ms(*revision, *at_ms + *ms);
+            }
+        }
         let time = |(revision, event): (&u64, &Event)| (*revision, event.at.as_ms());
         let mut times_ms: BTreeMap<u64, u64> = sim.committed(|events| events.iter().map(time).collect());
         for (raise, first) in sim.watched().raises.iter().filter(|_| sim.plan().imports) {
@@ -198,5 +211,6 @@ fn happened(event: &Event) -> Option<CommittedEvent> {
         mode: asked_mode(*mode),
         change: change.clone(),
         at_ms: event.at.as_ms(),
+        day_end_ms: None,
     })
 }

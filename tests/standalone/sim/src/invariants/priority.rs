@@ -124,8 +124,10 @@ pub(super) fn one_life(case: &Evidence<'_>) -> Vec<Violation> {
         };
         let calls: Vec<_> =
             checked.iter().filter(|call| call.began_us <= end_us).map(seen_from_life).collect();
-        let breaches =
-            check_in_order(&calls).1.into_iter().filter(|breach| RULES_OF_ONE_LIFE.contains(&breach.rule));
+        let breaches = check_in_order(&calls, &[])
+            .1
+            .into_iter()
+            .filter(|breach| RULES_OF_ONE_LIFE.contains(&breach.rule));
         found.extend(breaches.map(|breach| Violation {
             text: format!("{}: {}", breach.rule, breach.text),
             calls: breach.calls,

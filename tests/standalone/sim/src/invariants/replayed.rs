@@ -31,10 +31,10 @@ pub(super) struct ReplayedResource<'a> {
     pub(super) queue: Vec<&'a CommittedEvent>,
     /// Whether its last event was a transfer, whose grant comes next.
     pub(super) is_in_transfer: bool,
-    /// The mode and end of each delay that a release has left.
+    /// The mode and earliest possible end of each delay that a release has left.
     stays_closed: Vec<(AskedMode, u64)>,
-    /// The mode and latest possible end of each lock-delay that may be running. Events don't show a lease's lock-delay.
-    lock_delays: Vec<(AskedMode, u64)>,
+    /// The mode and latest possible end of each delay that may be running. Events don't show a lease's lock-delay.
+    possible_delays: Vec<(AskedMode, u64)>,
 }
 
 /// The grant of one resource, with the state just before it.
@@ -107,7 +107,7 @@ impl<'a> ReplayedResource<'a> {
 
     /// The modes of the leases and delays that it may have at a time.
     pub(super) fn holdings_at_most(&self, now_ms: u64) -> impl Iterator<Item = AskedMode> {
-        self.holdings_at_least(now_ms).chain(running(&self.lock_delays, now_ms))
+        self.held().chain(running(&self.possible_delays, now_ms))
     }
 
     /// The place in the queue of the request that an event is about.
@@ -126,7 +126,10 @@ impl<'a> ReplayedResource<'a> {
             }
             ResourceChange::Released { token, closed_ms, .. } => {
                 self.leases.remove(&token.get());
-                self.stays_closed.extend(closed_ms.map(|ms| (event.mode, event.at_ms + ms)));
+                if let Some(end_ms) = closed_ms.map(|ms| event.at_ms + ms) {
+                    self.stays_closed.push((event.mode, end_ms.min(event.day_end_ms.unwrap_or(end_ms))));
+                    self.possible_delays.push((event.mode, end_ms));
+                }
             }
             ResourceChange::Expired { token, .. } | ResourceChange::Forced { token, .. } => {
                 self.leases.remove(&token.get());
@@ -140,7 +143,7 @@ impl<'a> ReplayedResource<'a> {
                     .request
                     .is_some()
                     .then_some((event.mode, event.at_ms + closed_ms.unwrap_or(LOCK_DELAY_MS_MAX)));
-                self.lock_delays.extend(delay);
+                self.possible_delays.extend(delay);
             }
             ResourceChange::Abandoned { token } | ResourceChange::Transferred { token, .. } => {
                 self.leases.remove(&token.get());

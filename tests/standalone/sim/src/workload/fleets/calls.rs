@@ -4,7 +4,6 @@ use super::Fleet;
 use crate::http::{self, CallFrom};
 use crate::report::SentOver;
 use ::http::Method;
-use kunci_types::Schedule;
 use serde_json::{Value, json};
 use std::io;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
@@ -23,6 +22,7 @@ pub(super) enum JobCall<'a> {
 pub(super) enum JobAnswer {
     Granted {
         lease: String,
+        scheduled_at: Option<String>,
     },
     /// The renewal or the release has taken effect.
     Accepted,
@@ -49,7 +49,10 @@ impl JobCall<'_> {
                 let path = format!("/locks/{}/{call}", fleet.job.replace('/', "%2F"));
                 let answer = http::call(from, address, Method::POST, &path, Some(&body)).await?;
                 Ok(match (answer.status, self, answer.body["leaseId"].as_str()) {
-                    (200, Self::Start { .. }, Some(lease)) => JobAnswer::Granted { lease: lease.to_owned() },
+                    (200, Self::Start { .. }, Some(lease)) => JobAnswer::Granted {
+                        lease: lease.to_owned(),
+                        scheduled_at: answer.body["scheduledAt"].as_str().map(str::to_owned),
+                    },
                     (200, ..) => JobAnswer::Accepted,
                     (202, ..) => JobAnswer::Waiting,
                     _ => JobAnswer::Refused(answer.body["code"].as_str().unwrap_or_default().to_owned()),
@@ -73,14 +76,14 @@ impl JobCall<'_> {
     fn body(self, fleet: &Fleet) -> (&'static str, Value) {
         match self {
             Self::Start { owner, request } => {
+                let job = fleet.options.fields();
                 let mut body = json!({ "clientId": owner, "requestId": request, "leaseDurationMs": fleet.ttl_ms,
-                    "waitTimeoutMs": HTTP_WAIT_MS });
-                match fleet.schedule {
-                    Schedule::Every { period_ms, attempts } => {
-                        (body["everyMs"], body["attempts"]) = (period_ms.into(), attempts.into());
-                    }
-                    Schedule::AtLeast(ms) => body["atLeastMs"] = ms.into(),
-                }
+                    "waitTimeoutMs": HTTP_WAIT_MS, "cron": job.cron, "everyMs": job.every_ms, "atLeastMs": job.at_least_ms,
+                    "attempts": job.attempts, "retryAfterMs": job.retry_after_ms, "again": job.is_again.then_some(true),
+                    "terminal": job.has_terminal.then_some(true) });
+                body.as_object_mut()
+                    .into_iter()
+                    .for_each(|fields| fields.retain(|_, value| !value.is_null()));
                 ("acquire", body)
             }
             Self::Renew { lease } => ("renew", json!({ "leaseId": lease })),
@@ -88,17 +91,22 @@ impl JobCall<'_> {
         }
     }
 
-    fn line(self, Fleet { job, schedule, ttl_ms, .. }: &Fleet) -> String {
+    fn line(self, Fleet { job, options, ttl_ms, .. }: &Fleet) -> String {
         let seconds = |ms: u64| format!("{}.{:03}", ms / 1_000, ms % 1_000);
         match self {
             Self::Start { owner, request } => {
-                let schedule = match *schedule {
-                    Schedule::Every { period_ms, attempts } => {
-                        format!("every={} attempts={attempts}", seconds(period_ms))
-                    }
-                    Schedule::AtLeast(ms) => format!("at_least={}", seconds(ms)),
-                };
-                format!("A {job} {} 0 req={request} owner={owner} {schedule}", seconds(*ttl_ms))
+                let start = options.fields();
+                let fields = [
+                    start.cron.map(|cron| format!(" cron={}", cron.replace(' ', "%20"))),
+                    start.every_ms.map(|ms| format!(" every={}", seconds(ms))),
+                    start.at_least_ms.map(|ms| format!(" at_least={}", seconds(ms))),
+                    start.attempts.map(|attempts| format!(" attempts={attempts}")),
+                    start.retry_after_ms.map(|ms| format!(" retry_after={}", seconds(ms))),
+                    start.is_again.then(|| " again=true".to_owned()),
+                    start.has_terminal.then(|| " terminal=true".to_owned()),
+                ];
+                let fields: String = fields.into_iter().flatten().collect();
+                format!("A {job} {} 0 req={request} owner={owner}{fields}", seconds(*ttl_ms))
             }
             Self::Renew { lease } => format!("N {job} {lease}"),
             Self::Release { lease, is_done: true } => format!("R {job} {lease} done=true"),
@@ -112,7 +120,10 @@ impl JobAnswer {
         let field = |name: &str| line.split(' ').find_map(|word| word.strip_prefix(name));
         let elsewhere = field("leader=").or_else(|| field("members=")?.split(',').next());
         match (line.chars().next(), field("lease="), elsewhere) {
-            (Some('A'), Some(lease), _) => Self::Granted { lease: lease.to_owned() },
+            (Some('A'), Some(lease), _) => Self::Granted {
+                lease: lease.to_owned(),
+                scheduled_at: field("scheduled_at=").map(|time| time.replace("%3A", ":")),
+            },
             (Some('N' | 'R'), ..) => Self::Accepted,
             (Some('T'), ..) => Self::Refused("timed_out".to_owned()),
             (Some('C'), ..) => Self::Refused("cancelled".to_owned()),

@@ -46,11 +46,13 @@ pub(super) enum StartOutcome {
 /// A start, as its host saw it.
 #[derive(Clone, Debug)]
 pub(super) struct SeenStart {
-    /// How many starts of this job the host had made before.
-    pub(super) number: u64,
     /// When it got its grant or its error.
     pub(super) answered: Instant,
     pub(super) outcome: StartOutcome,
+    /// When its work ended, before it reported that. Without a run this is `answered`.
+    pub(super) worked_until: Instant,
+    /// The scheduled time of its run, in RFC 3339.
+    pub(super) scheduled_at: Option<String>,
 }
 
 #[derive(Clone)]
@@ -89,13 +91,23 @@ impl JobHost {
         let mut process = JobProcess { host: self, fleet, random, address: None };
         let answer = process.stand_by(JobCall::Start { owner: &owner, request: &request }).await;
         let answered = Instant::now();
-        let outcome = match answer {
-            Some(JobAnswer::Granted { lease }) => process.run(&lease).await,
-            Some(JobAnswer::Refused(code)) => StartOutcome::Refused(code),
-            _ => StartOutcome::Unanswered,
+        let mut seen = SeenStart {
+            answered,
+            outcome: StartOutcome::Unanswered,
+            worked_until: answered,
+            scheduled_at: None,
         };
-        sim.trace().tell(&owner, || format!("start {number} of {job}: {outcome:?}"));
-        SeenStart { number, answered, outcome }
+        match answer {
+            Some(JobAnswer::Granted { lease, scheduled_at }) => {
+                let fate = process.work(&lease).await;
+                (seen.worked_until, seen.scheduled_at) = (Instant::now(), scheduled_at);
+                seen.outcome = process.report(&lease, fate).await;
+            }
+            Some(JobAnswer::Refused(code)) => seen.outcome = StartOutcome::Refused(code),
+            _ => {}
+        }
+        sim.trace().tell(&owner, || format!("start {number} of {job}: {:?}", seen.outcome));
+        seen
     }
 }
 
@@ -103,7 +115,7 @@ impl JobProcess {
     /// Repeats a start until it is decided. It gives up once its patience is over and it can't be standing by.
     async fn stand_by(&mut self, start: JobCall<'_>) -> Option<JobAnswer> {
         let (began, patience) = (Instant::now(), self.fleet.patience);
-        let period = Duration::from_millis(self.fleet.schedule.as_ms());
+        let period = Duration::from_millis(self.fleet.period_ms);
         while began.elapsed() < patience + 2 * period {
             match timeout(ANSWER_WITHIN, self.send(start)).await {
                 Ok(Some(JobAnswer::Waiting)) => {}
@@ -118,14 +130,22 @@ impl JobProcess {
         None
     }
 
-    async fn run(&mut self, lease: &str) -> StartOutcome {
+    /// Does the work of a run, and returns how it has ended.
+    async fn work(&mut self, lease: &str) -> RunFate {
         let fate = self.random.pick(self.fleet.fates).copied().unwrap_or(RunFate::Succeeds);
         sleep(Duration::from_millis(self.random.between(20, 300))).await;
-        let is_done = match fate {
-            RunFate::Crashes => return StartOutcome::Failed,
-            RunFate::Hangs => self.hang(lease).await,
-            RunFate::Succeeds | RunFate::Fails => fate == RunFate::Succeeds,
-        };
+        match fate {
+            RunFate::Hangs if self.hang(lease).await => RunFate::Succeeds,
+            RunFate::Hangs => RunFate::Fails,
+            RunFate::Succeeds | RunFate::Fails | RunFate::Crashes => fate,
+        }
+    }
+
+    async fn report(&mut self, lease: &str, fate: RunFate) -> StartOutcome {
+        if fate == RunFate::Crashes {
+            return StartOutcome::Failed;
+        }
+        let is_done = fate == RunFate::Succeeds;
         match (is_done, self.is_accepted(JobCall::Release { lease, is_done }).await) {
             (true, true) => StartOutcome::Succeeded,
             (true, false) => StartOutcome::Unrecorded,
@@ -135,7 +155,7 @@ impl JobProcess {
 
     /// Keeps the lease for up to two periods. Returns whether the run then succeeds.
     async fn hang(&mut self, lease: &str) -> bool {
-        let period_ms = self.fleet.schedule.as_ms();
+        let period_ms = self.fleet.period_ms;
         let end = Instant::now() + Duration::from_millis(self.random.between(period_ms, 2 * period_ms));
         while Instant::now() < end {
             if !self.is_accepted(JobCall::Renew { lease }).await {
