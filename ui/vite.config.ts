@@ -23,7 +23,7 @@ function licenses(): Plugin {
 const NODE = "http://127.0.0.1:7400";
 
 export default defineConfig({
-  server: { proxy: { "^/(audit|cells|closures|cluster|events|expiring|hot|locks|login|logout|metrics|policy|sessions|whoami)([/?]|$)": NODE } },
+  server: { proxy: { "^/(audit|cells|closures|cluster|events|expiring|hot|jobs|locks|login|logout|metrics|policy|sessions|whoami)([/?]|$)": NODE } },
   // Relative, so that the page also works below a path of somebody's proxy.
   base: "./",
   esbuild: { jsx: "automatic", jsxImportSource: "preact" },

@@ -16,6 +16,18 @@ test("names, owners and metadata are never markup", async ({ page, cluster }) =>
   expect(await page.title()).toBe(`${name} · kunci`);
 });
 
+test("the cause of a failed run is never markup, and hides nothing", async ({ page, cluster }) => {
+  const { leaseId } = await cluster.acquire("caused/job", "cron-1", { everyMs: 86_400_000 });
+  await cluster.release("caused/job", leaseId, { cause: `${MARKUP}\u200b` });
+  const shown = `${MARKUP}⟨U+200B⟩`;
+  await page.goto(`${cluster.url(0)}/#/jobs?prefix=caused/`);
+  await expect(rowsOf(page, "Jobs")).toContainText(shown);
+  await page.getByRole("link", { name: "caused/job" }).click();
+  await expect(page.getByRole("region", { name: "Last failure" })).toContainText(shown);
+  await expect(page.locator(".view .note.bad")).toContainText(shown);
+  await expect(rowsOf(page, "Last runs")).toContainText(shown);
+});
+
 test("a name that looks like a path, a query or a route leads to its own lock", async ({ page, cluster }) => {
   for (const name of [".", "..", "-", "../cluster", "a?limit=1&x=%2F#/hot", "100%/ünï/日本", "javascript:alert(1)"]) {
     const { leaseId } = await cluster.acquire(name, "worker-1");

@@ -1,10 +1,14 @@
 // The views of jobs answer whether a job has succeeded, and mark those that need attention.
-import type { Cluster } from "./fixtures/cluster";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { type Cluster, KUNCI } from "./fixtures/cluster";
 import { expectFitsPhone, expectUncut, PHONE } from "./fixtures/phone";
-import { expect, screens, test } from "./fixtures/test";
+import { expect, rowsOf, screens, test } from "./fixtures/test";
 
 const ROW = ".rows .body .row";
-const DAILY = { everyMs: 86_400_000 };
+const DAILY = { everyMs: 86_400_000, retryAfterMs: 0 };
+/** Once a year and half a year from now, so that no scheduled time comes while a test runs. */
+const YEARLY = { cron: `0 5 1 ${((new Date().getUTCMonth() + 6) % 12) + 1} *`, tz: "Asia/Kolkata" };
 
 async function run(cluster: Cluster, resource: string, owner: string, outcome: "done" | "failed", schedule: object = DAILY): Promise<void> {
   const { leaseId } = await cluster.acquire(resource, owner, schedule);
@@ -15,16 +19,18 @@ test("the list shows each job's state, runs and due time, and can be narrowed to
   await run(cluster, "nightly/backup", "db-1", "failed");
   await run(cluster, "nightly/backup", "db-2", "done");
   await run(cluster, "nightly/cleanup", "web-3", "done", { atLeastMs: 3_600_000 });
-  await cluster.acquire("nightly/import", "worker-7", DAILY);
+  await cluster.acquire("nightly/import", "worker-7", { everyMs: 1_470 * 60_000 });
   await cluster.acquire("nightly/poll", "worker-8", { everyMs: 1_000 });
   await run(cluster, "nightly/report", "web-1", "failed");
-  await run(cluster, "nightly/sync", "web-2", "done", { everyMs: 1_000 });
+  await run(cluster, "nightly/sync", "web-2", "done", { cron: "* * * * * *", tz: "Europe/Berlin" });
   await page.goto(`${cluster.url(1)}/#/jobs?prefix=nightly/`);
   const rows = page.locator(ROW);
   await expect(rows.locator(".state")).toHaveText(["done", "done", "running", "hanging", "failed", "overdue"]);
   await expect(rows.locator(".state.bad")).toHaveText(["hanging", "failed", "overdue"]);
   await expect(page.locator("[data-count]")).toHaveText("6 jobs, 3 need attention");
-  await expect(rows.first().getByRole("cell")).toHaveText(["nightly/backup", "done", "every 1 d", /ago db-2$/, /ago db-1$/, "none", /^in 23 h/]);
+  await expect(rows.first().getByRole("cell")).toHaveText(["nightly/backup", "done", "every 1 d", /ago db-2$/, /ago db-1it released its lock/, "none", /^in 23 h/]);
+  const schedules = ["every 1 d", "at least 1 h", "every 1 d 30 m", "every 1 s", "every 1 d", "* * * * * * in Europe/Berlin"];
+  await expect(rows.locator("[data-label=schedule]")).toHaveText(schedules);
   await expect(rows.nth(2).getByRole("cell").nth(5)).toHaveText(/^for .* worker-7$/);
   await expect(rows.last().getByRole("cell").last()).toHaveText(/ ago$/);
   await screens(page, "jobs");
@@ -47,8 +53,8 @@ test("a job leads to its lock, whose history tells a done run from a failed one"
   await run(cluster, "single/report", "<b>web-1</b>", "failed");
   await page.goto(`${cluster.url(0)}/#/jobs?prefix=single/`);
   await page.getByRole("link", { name: "single/report" }).click();
-  await expect(page.locator(".view .note.bad")).toContainText("Its last run has failed");
-  await expect(page.getByRole("region", { name: "Last failure" })).toContainText(/<b>web-1<\/b>.* UTC.*released after/);
+  await expect(page.locator(".view .note.bad")).toContainText("Its last run has failed: it released its lock without reporting a success");
+  await expect(page.getByRole("region", { name: "Last failure" })).toContainText(/<b>web-1<\/b>.* UTC.*ago after/);
   await expect(page.locator(".facts").first()).toContainText("1 of 3");
   await screens(page, "job");
 
@@ -68,6 +74,57 @@ test("a job leads to its lock, whose history tells a done run from a failed one"
   await page.goto("about:blank");
   // The browser logs the answer for a job without a record.
   complaints.splice(0, Infinity, ...complaints.filter((complaint) => !complaint.includes("status of 404")));
+});
+
+test("a job's page says why each run has failed, and keeps the last ten", async ({ page, cluster }) => {
+  const exec = async (owner: string, ...command: string[]) => {
+    const job = ["causes/report", "--cron", YEARLY.cron, "--tz", YEARLY.tz, "--attempts", "20", "--retry-after", "0s"];
+    await once(spawn(KUNCI, ["exec", ...job, "--endpoints", cluster.url(0), "--owner", owner, "--", ...command], { stdio: "ignore" }), "exit");
+  };
+  const start = { ...YEARLY, attempts: 20, retryAfterMs: 0 };
+  await exec("web-1", "sh", "-c", "exit 3");
+  await exec("web-2", "sh", "-c", "kill -KILL $$");
+  await exec("web-3", "/missing/send-report");
+  const { fencingToken } = await cluster.acquire("causes/report", "web-4", start);
+  await cluster.call("POST", "/locks/causes%2Freport/force-release", { fencingToken, reason: "its disk is full", now: true });
+  await page.goto(`${cluster.url(1)}/#/jobs?prefix=causes/`);
+  await expect(page.locator(`${ROW} [data-label="last failure"]`)).toContainText("an operator forced it: its disk is full");
+
+  await page.getByRole("link", { name: "causes/report" }).click();
+  await exec("web-5", "true");
+  const runs = rowsOf(page, "Last runs");
+  const outcomes = ["done", "failed an operator forced it: its disk is full", /^failed .*\/missing\/send-report/, /^failed .*signal 9/, "failed exit code 3"];
+  await expect(runs.locator("[data-label=outcome]")).toHaveText(outcomes);
+  const scheduled = /\d{4}-\d\d-01 05:00:00 \+05:30/;
+  await expect(runs.nth(1).getByRole("cell")).toHaveText([/^failed/, "web-4", / UTC$/, / s$/, String(fencingToken), scheduled]);
+  await expect(page.getByRole("region", { name: "Last success" })).toContainText(scheduled);
+  await expect(page.locator(".facts").first()).toContainText(`${YEARLY.cron} in Asia/Kolkata`);
+  await screens(page, "job-runs");
+
+  for (const host of [6, 7, 8, 9, 10, 11]) await run(cluster, "causes/report", `web-${host}`, "done", { ...start, again: true });
+  await expect(runs.locator("[data-label=owner]")).toHaveText([11, 10, 9, 8, 7, 6, 5, 4, 3, 2].map((host) => `web-${host}`));
+});
+
+test("a job and its lock say that they pause after a failed run, and for how long", async ({ page, cluster }) => {
+  await run(cluster, "pausing/report", "web-1", "failed", { ...YEARLY, retryAfterMs: 5_400_000 });
+  await page.goto(`${cluster.url(0)}/#/job/pausing%2Freport`);
+  await expect(page.locator(".facts").first()).toContainText("the next attempt may begin in 1 h");
+  await screens(page, "job-paused");
+  await page.getByRole("link", { name: "Its lock and history" }).click();
+  await expect(page.locator(".head .state")).toHaveText("paused");
+  await expect(page.locator(".empty").first()).toContainText("Its job pauses after a failed run, so nobody gets it for 1 h");
+  await expect(rowsOf(page, "History").first().getByRole("cell").last()).toHaveText("job failed");
+  await page.goto(`${cluster.url(0)}/#/locks?prefix=pausing/`);
+  await expect(page.locator(".held-by")).toHaveText("paused after a failed run");
+});
+
+test("an overdue job is explained by its calendar or by its period", async ({ page, cluster }) => {
+  await run(cluster, "late/calendar", "web-1", "done", { cron: "* * * * * *" });
+  await run(cluster, "late/period", "web-1", "done", { everyMs: 1_000 });
+  await page.goto(`${cluster.url(0)}/#/job/late%2Fcalendar`);
+  await expect(page.locator(".view .note.bad")).toContainText("A scheduled time has had no run");
+  await page.goto(`${cluster.url(0)}/#/job/late%2Fperiod`);
+  await expect(page.locator(".view .note.bad")).toContainText("half a period after one was due");
 });
 
 test("a long list has further pages that keep the prefix, and the views of jobs fit a phone", async ({ page, cluster }) => {

@@ -68,7 +68,9 @@ test("every view can be read in full at every width", async ({ page, own }) => {
   const { sessionId } = (await own.call("POST", "/sessions", { secret, clientId: OWNER, ttlMs: 600_000 })) as { sessionId: string };
   const { fencingToken } = await own.acquire(LOCK, OWNER, { leaseDurationMs: undefined, sessionId, sessionSecret: secret, metadata: REASON });
   await own.acquire("gpus", OWNER, { permits: 3, permitsOf: 8, metadata: REASON });
-  await own.acquire(`${LOCK}/job`, OWNER, { everyMs: 86_400_000 });
+  const calendar = { cron: "0,5,10,15,20,25,30,35,40,45,50,55 5 1 jan,jul *", tz: "America/Argentina/Buenos_Aires", retryAfterMs: 0 };
+  await own.release(`${LOCK}/job`, (await own.acquire(`${LOCK}/job`, OWNER, calendar)).leaseId, { cause: REASON });
+  await own.acquire(`${LOCK}/job`, OWNER, calendar);
   const native = await Native.open(own);
   await native.queue(LOCK, 2, (index) => `${OWNER}-${index}`);
   await expect(rowsOf(page, "Events").filter({ hasText: REASON })).toContainText(String(forced.fencingToken));
@@ -84,7 +86,7 @@ test("every view can be read in full at every width", async ({ page, own }) => {
     ["sessions", ".sessions .body .row"],
     [`session/${sessionId}`, ".leases .body .row"],
     ["jobs", ".jobs .body .row"],
-    [`job/${LOCK}/job`, ".token"],
+    [`job/${LOCK}/job`, ".runs .body .row"],
     ["lock/gpus", ".holders .body .row"],
   ];
   for (const [path, content] of views) {

@@ -4,7 +4,7 @@ import type { Answer } from "../src/api/call";
 import type { ClusterNode, ListBody } from "../src/api/types";
 import { parse, series } from "../src/metrics/text";
 import { quantileOf } from "../src/metrics/history";
-import { duration, plain, quoted, seconds, short } from "../src/parts/words";
+import { duration, exactDuration, plain, quoted, seconds, short, zoned } from "../src/parts/words";
 import { withNewest, withOlder } from "../src/state/audit";
 import { isAfter, Pages } from "../src/state/pages";
 import { headlines, service } from "../src/state/service";
@@ -75,6 +75,11 @@ test("numbers read as a person would say them", () => {
   expect([0, 9_940, 59_999, 63_000, 3_900_000, 100_000_000].map(duration)).toEqual(["0.0 s", "9.9 s", "59 s", "1 m 03 s", "1 h 05 m", "1 d 3 h"]);
   expect([0, 0.5, 12, 3_100, 31_000, 1_200_000].map(short)).toEqual(["0", "0.5", "12", "3100", "31 k", "1.2 M"]);
   expect([0, 0.00025, 0.0042, 1.5].map(seconds)).toEqual(["0", "250 µs", "4.2 ms", "1.5 s"]);
+});
+
+test("a period is written exactly, and a scheduled time with its offset", () => {
+  expect([1_500, 86_400_000, 90_001_000].map(exactDuration)).toEqual(["1 s 500 ms", "1 d", "1 d 1 h 1 s"]);
+  expect(["2027-03-14T06:00:00-04:00", "2027-03-14T06:00:00Z"].map(zoned)).toEqual(["2027-03-14 06:00:00 -04:00", "2027-03-14 06:00:00 UTC"]);
 });
 
 test("what is hidden in a name is shown, and a shell gets it as one word", () => {

@@ -53,6 +53,8 @@ export interface Listed {
   lockDelayMs?: number;
   /** A job that has succeeded keeps it closed for `lockDelayMs`. */
   done?: boolean;
+  /** `lockDelayMs` is the pause of a job after a failed run. */
+  paused?: boolean;
   queueLength: number;
   mode?: Mode;
   fenceEpoch?: number;
@@ -141,21 +143,29 @@ export interface HistoryBody {
 export interface JobRun {
   owner: string;
   fencingToken: number;
+  /** The time of its calendar that it stands for, with the offset of the calendar's zone. */
+  scheduledAt?: string;
   beganAt: string;
   durationMs: number;
   endedAt?: string;
   endedAgoMs?: number;
-  end?: string;
+  outcome?: string;
+  /** Why it has failed, in words. */
+  cause?: string;
 }
 
 export interface Job {
   resource: string;
   state: string;
   needsAttention: boolean;
+  cron?: string;
+  tz?: string;
   everyMs?: number;
   atLeastMs?: number;
   attemptsUsed: number;
   attempts?: number;
+  /** What is left of the pause after a failed run. */
+  retryInMs?: number;
   dueAt?: string;
   /** Negative once that time has passed. */
   dueInMs?: number;
@@ -164,6 +174,12 @@ export interface Job {
   lastFailure?: JobRun;
   standbys: number;
   cell?: string;
+}
+
+export interface JobStatusBody extends Job {
+  /** The last ten runs that have ended, the newest first. A leader of an older release leaves them out. */
+  runs?: JobRun[];
+  revision: number;
 }
 
 export interface JobsBody {

@@ -64,5 +64,6 @@ function Nobody({ lock }: { lock: Listed }) {
   if (lock.forced) return <Foreign text={`waits for ${lock.forced.map((one) => one.holder).join(", ")} to let go`} />;
   if (lock.closure) return <Foreign text={lock.closure.reason} />;
   if (lock.done) return <span class="state good">done</span>;
+  if (lock.paused) return <span class="state warn">paused after a failed run</span>;
   return <span class="dim">{lock.lockDelayMs === undefined ? "nobody" : "closed after its last lease"}</span>;
 }

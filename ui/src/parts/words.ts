@@ -18,9 +18,23 @@ export function duration(ms: number): string {
   return `${Math.floor(left / DAY)} d ${Math.floor((left % DAY) / HOUR)} h`;
 }
 
-/** `2026-11-30 05:00:03 UTC`, of a time in RFC 3339. Every time on the page is in UTC, as in the audit log and the nodes' logs. */
+/** `1 d 30 m`, `1 s 500 ms`. Nothing is rounded away, because this is for a time that a user has set. */
+export function exactDuration(ms: number): string {
+  const parts = { d: ms / DAY, h: (ms % DAY) / HOUR, m: (ms % HOUR) / MINUTE, s: (ms % MINUTE) / SECOND, ms: ms % SECOND };
+  return Object.entries(parts)
+    .filter(([, value]) => value >= 1)
+    .map(([unit, value]) => `${Math.floor(value)} ${unit}`)
+    .join(" ");
+}
+
+/** `2026-11-30 05:00:03 UTC`, of a time in RFC 3339. The page shows what has happened in UTC, as the audit log and the nodes' logs do. */
 export function utc(time: string): string {
   return `${time.replace("T", " ").slice(0, 19)} UTC`;
+}
+
+/** `2026-11-30 05:00:00 +01:00`. A scheduled time keeps the offset of its zone, so that it reads like its calendar. */
+export function zoned(time: string): string {
+  return time.endsWith("Z") ? utc(time) : time.replace("T", " ").replace(/[+-][\d:]+$/, " $&");
 }
 
 /** The time of day in UTC, for the axis of a plot. */

@@ -1,7 +1,7 @@
 // The jobs in order of name, each with its last success, last failure, current run and next due time.
 import type { JobsBody } from "../api/types";
 import { FederatedRows } from "../parts/federated-rows";
-import { Due, JobState, RunSummary, schedule } from "../parts/job";
+import { Due, JobState, RunSummary, Schedule } from "../parts/job";
 import { PageLinks, pagePath } from "../parts/paging";
 import { Search } from "../parts/search";
 import { Empty, Foreign } from "../parts/text";
@@ -28,7 +28,7 @@ export function JobsView({ filter, after }: { filter: JobFilter; after: string }
         <bdi>{plain(job.resource)}</bdi>
       </a>,
       <JobState job={job} />,
-      schedule(job),
+      <Schedule job={job} />,
       <RunSummary run={job.lastSuccess} sentAt={sentAt} />,
       <RunSummary run={job.lastFailure} sentAt={sentAt} />,
       <RunSummary run={job.currentRun} sentAt={sentAt} />,
@@ -88,7 +88,7 @@ function Nothing({ filter: { prefix, attention }, after }: { filter: JobFilter; 
   if (attention) return <>No job{which} needs attention.</>;
   return (
     <>
-      No job{which} has a record. A job gets one at its first start, such as <code>kunci exec NAME --every 1d -- COMMAND</code>.
+      No job{which} has a record. A job gets one at its first start, such as <code>kunci exec NAME --cron '0 5 * * *' -- COMMAND</code>.
     </>
   );
 }

@@ -110,7 +110,14 @@ function Stands({ body }: { body: StatusBody }) {
   if (body.held) return <span class="state held">held</span>;
   if (body.forced) return <span class="state warn">waits for its holder</span>;
   if (body.done && !body.closure) return <span class="state good">done</span>;
+  if (body.paused && !body.closure) return <span class="state warn">paused</span>;
   return <span class="state">{body.lockDelayMs === undefined && !body.closure ? "free" : "closed"}</span>;
+}
+
+/** The words before the time for which a lock without a holder stays closed. */
+function whyClosed({ done, paused }: StatusBody): string {
+  if (done) return "Its job is done, so nobody gets it for";
+  return paused ? "Its job pauses after a failed run, so nobody gets it for" : "Nobody holds it, and after its last lease it stays closed for";
 }
 
 /** The time of the grant comes from its event, because `heldSince` is later by every time in which no node led. */
@@ -119,8 +126,7 @@ function OnlyHolder({ body, sentAt, grantedAt }: { body: StatusBody; sentAt: num
     if (body.lockDelayMs === undefined) return <Empty>Nobody holds it.</Empty>;
     return (
       <Empty>
-        {body.done ? "Its job is done, so nobody gets it for" : "Nobody holds it, and after its last lease it stays closed for"}{" "}
-        <Remaining ms={body.lockDelayMs} sentAt={sentAt} />.
+        {whyClosed(body)} <Remaining ms={body.lockDelayMs} sentAt={sentAt} />.
       </Empty>
     );
   }

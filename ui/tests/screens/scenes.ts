@@ -6,7 +6,6 @@ import { Shop } from "./shop";
 
 /** Narrow enough to stay legible in a column of text. */
 const WIDTH = 1100;
-const DAY_MS = 86_400_000;
 const ROW = ".rows .body .row";
 
 const test = base.extend<{ shop: Shop }>({
@@ -44,18 +43,19 @@ test("cells in three regions", async ({ page, shop }) => {
 
 test("the jobs of a fleet", async ({ page, shop }) => {
   await shop.startCluster("eu-west-1");
-  const run = async (resource: string, owner: string, everyMs: number, done: boolean) => {
-    const { leaseId } = await shop.acquire(resource, owner, { everyMs });
-    await shop.call("POST", `/locks/${encodeURIComponent(resource)}/release`, { leaseId, done });
+  const run = async (resource: string, owner: string, schedule: object, outcome: object) => {
+    const { leaseId } = await shop.acquire(resource, owner, schedule);
+    await shop.call("POST", `/locks/${encodeURIComponent(resource)}/release`, { leaseId, ...outcome });
   };
-  await run("jobs/backup", "db-1", DAY_MS, false);
-  await run("jobs/backup", "db-2", DAY_MS, true);
-  await run("jobs/expire-carts", "web-3", DAY_MS / 24, true);
-  await shop.hold("jobs/import-prices", "worker-7", { everyMs: DAY_MS });
+  const at = (cron: string) => ({ cron, tz: "Europe/Berlin" });
+  await run("jobs/backup", "db-1", at("30 2 * * *"), { cause: "exit code 1" });
+  await run("jobs/backup", "db-2", at("30 2 * * *"), { done: true });
+  await run("jobs/expire-carts", "web-3", { everyMs: 5_400_000 }, { done: true });
+  await shop.hold("jobs/import-prices", "worker-7", at("0 6 * * mon-fri"));
   await shop.hold("jobs/poll-payments", "worker-8", { everyMs: 5_000 });
-  await run("jobs/sales-report", "web-1", DAY_MS, false);
-  await run("jobs/sync-stock", "web-2", 10_000, true);
-  await open(page, shop, "jobs", 390);
+  await run("jobs/sales-report", "web-1", at("0 5 * * *"), { cause: "exit code 3" });
+  await run("jobs/sync-stock", "web-2", { everyMs: 10_000 }, { done: true });
+  await open(page, shop, "jobs", 440);
   await expect(page.locator(`${ROW} .state.bad`)).toHaveText(["hanging", "failed", "overdue"]);
   await take(page, "jobs-light");
 });
