@@ -1,7 +1,7 @@
-//! A service that runs on every machine of a fleet, each with its own timer. The fleet does the job once in each period.
+//! A service that runs on every machine of a fleet, each with its own timer. The fleet does the job once for each time of its calendar.
 //!
-//! `cargo run -p kunci-client --example fleet-job -- LEDGER SECONDS`, with the cluster's addresses in `KUNCI_ENDPOINTS`.
-//! Run `bash examples/fleet-job.sh` to see three of them keep their rate through an outage.
+//! `cargo run -p kunci-client --example fleet-job -- LEDGER`, with the cluster's addresses in `KUNCI_ENDPOINTS`.
+//! Run `bash examples/fleet-job.sh` to see three of them lose no run in an outage.
 #![expect(clippy::disallowed_methods, reason = "only the client library must avoid tokio's clock")]
 #![expect(clippy::print_stdout, reason = "an example prints what it does")]
 
@@ -11,21 +11,21 @@ use std::fs;
 use std::io::Write as _;
 use std::time::{Duration, SystemTime};
 
+/// The time between two runs. It divides a minute.
+const GAP_SECONDS: u64 = 6;
+
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let mut arguments = std::env::args().skip(1);
-    let (Some(ledger), Some(Ok(seconds @ 1..))) =
-        (arguments.next(), arguments.next().map(|text| text.parse()))
-    else {
-        return Err("expected a file and a period in seconds, such as `sync.txt 600`".into());
-    };
-    let period = Duration::from_secs(seconds);
+    let ledger = std::env::args().nth(1).ok_or("expected a file, such as `sync.txt`")?;
     let client = Client::from_env().await?;
-    let job = client.lock("jobs/sync").every(period);
+    // The first of six fields has the seconds. With a scheduler's library, give it and kunci the same expression and zone.
+    let job = client.lock("jobs/sync").cron(format!("*/{GAP_SECONDS} * * * * *")).tz("UTC");
 
-    let mut timer = tokio::time::interval(period);
     loop {
-        timer.tick().await;
+        // kunci is no scheduler, so the service waits for the calendar's next time itself.
+        let now = SystemTime::UNIX_EPOCH.elapsed()?;
+        let next = Duration::from_secs((now.as_secs() + 1).next_multiple_of(GAP_SECONDS));
+        tokio::time::sleep(next.saturating_sub(now)).await;
         // While another machine runs the job, this one stands by, and takes over if that run fails.
         match job.run(async |lock| sync(lock, &ledger).await).await {
             Ok(Some(())) => println!("this machine has done the job"),
@@ -37,13 +37,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
 /// Does the work step by step, and checks before each step that it still holds the lock.
 async fn sync(lock: &HeldLock, ledger: &str) -> Result<(), Box<dyn Error>> {
+    // Every attempt gets the same time, however late it is.
+    let scheduled_at = lock.scheduled_at().ok_or("the lock has no scheduled time")?;
     for step in ["begins", "done"] {
         tokio::time::sleep(Duration::from_millis(100)).await;
         lock.check()?;
-        let now_ms = SystemTime::UNIX_EPOCH.elapsed()?.as_millis();
         let mut file = fs::File::options().create(true).append(true).open(ledger)?;
         // One write: lines of two processes don't mix.
-        file.write_all(format!("{} {now_ms} {step}\n", lock.token()).as_bytes())?;
+        file.write_all(format!("{} {scheduled_at} {step}\n", lock.token()).as_bytes())?;
     }
     Ok(())
 }

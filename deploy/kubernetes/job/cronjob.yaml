@@ -4,12 +4,14 @@ kind: CronJob
 metadata:
   name: report
 spec:
-  schedule: "0 2 * * *"
-  # In a zone with daylight saving, a run can be skipped or started twice.
-  timeZone: Etc/UTC
-  startingDeadlineSeconds: 120
+  # The command below repeats these two values, so a patch that changes them must change it too.
+  schedule: &schedule "0 2 * * *"
+  # In a zone with daylight saving, Kubernetes skips a time that the change leaves out.
+  timeZone: &zone Etc/UTC
   jobTemplate:
     spec:
+      # The first pod and six retries are the seven --attempts below.
+      backoffLimit: 6
       template:
         spec:
           restartPolicy: Never
@@ -26,8 +28,7 @@ spec:
             - name: report
               # Your image, with kunci in it: see the Dockerfile beside this file.
               image: report:1
-              # --every is the period of the schedule above.
-              command: [/usr/bin/kunci, exec, jobs/report, --every=1d, --]
+              command: [/usr/bin/kunci, exec, jobs/report, --cron, *schedule, --tz, *zone, --attempts=7, --]
               args: [/usr/bin/printenv, KUNCI_FENCING_TOKEN]
               env:
                 - { name: KUNCI_ENDPOINTS, value: "kunci.kunci.svc:7400" }

@@ -36,14 +36,43 @@ eventually journal_has kunci-job@report "report under token"
 echo "a second start finds the job done"
 systemctl start kunci-job@report.service
 is "$(journal_has kunci-job@report "report under token" | wc -l)" 1
-echo "a timer with its own schedule needs its own period"
-mkdir /etc/systemd/system/kunci-job@hourly.timer.d
-printf '[Timer]\nOnCalendar=hourly\n' >/etc/systemd/system/kunci-job@hourly.timer.d/override.conf
-ln -s /bin/true /etc/kunci/jobs/hourly
-systemctl start kunci-job@hourly.service 2>/dev/null && fail "an hourly timer has started a daily job"
-echo EVERY=1h >/etc/kunci/jobs/hourly.env
-systemctl start kunci-job@hourly.service
-rm -r /etc/systemd/system/kunci-job@hourly.timer.d /etc/kunci/jobs/hourly{,.env}
+
+echo "the service declares the schedule of its timer"
+ln -s /bin/true /etc/kunci/jobs/own
+ln -sf /usr/share/zoneinfo/Europe/Berlin /etc/localtime
+echo TZ=Asia/Tokyo >/etc/kunci/jobs/own.env
+mkdir /etc/systemd/system/kunci-job@own.timer.d
+# start_with LINE…: starts the service as a new job, with these lines in its timer.
+start_with() {
+    printf '%s\n' '[Timer]' "$@" >/etc/systemd/system/kunci-job@own.timer.d/override.conf
+    kunci jobs remove jobs/own >/dev/null 2>&1 || true
+    systemctl daemon-reload
+    systemctl reset-failed
+    systemctl start kunci-job@own.service 2>/dev/null
+}
+own() { kunci jobs show jobs/own --json | grep -oP "\"$1\":\"?\K[^\"]+?(?=\"|,\")"; }
+while IFS='|' read -r calendar expected; do
+    start_with OnCalendar= "OnCalendar=$calendar"
+    is "$(own cron) in $(own tz)" "$expected"
+done <<'END'
+Sun 04:00 UTC|0 4 * * Sun in UTC
+minutely|* * * * * in Europe/Berlin
+Mon..Fri,Sun 08..18:0/20:30 America/New_York|30 0/20 8-18 * * Mon-Fri,Sun in America/New_York
+quarterly|0 0 1 1,4,7,10 * in Europe/Berlin
+Mon *-*-1..7 10:05|5 10 1-7 * +Mon in Europe/Berlin
+*-*~1 23:00|0 23 L * * in Europe/Berlin
+END
+
+echo "a timer that has no such schedule fails, unless the job has a period"
+start_with "OnCalendar=Sun 04:00" && fail "a timer with two schedules has started a job"
+journal_has kunci-job@own "several schedules"
+start_with OnCalendar= "OnCalendar=*-*~3" && fail "a calendar that cron can't express has started a job"
+start_with OnCalendar= OnUnitActiveSec=1h && fail "an interval timer has started a job without a period"
+echo EVERY=1h >/etc/kunci/jobs/own.env
+start_with OnUnitActiveSec=1h
+is "$(own everyMs)" 3600000
+rm -r /etc/systemd/system/kunci-job@own.timer.d /etc/kunci/jobs/own{,.env}
+
 echo "a job that fails is a unit that fails"
 ln -s /bin/false /etc/kunci/jobs/broken
 systemctl start kunci-job@broken.service 2>/dev/null && fail "a job failed, and its unit didn't"
