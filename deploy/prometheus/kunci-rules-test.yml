@@ -271,52 +271,76 @@ tests:
               summary: "kunci had two leaders at once: locks may have had two holders"
               runbook: docs/on-call.md#kuncitwoleaders
 
-  - name: a job stays failed through a change of leader, and another fails in every run
+  - name: a job has one alert, through a change of leader and of its state, until it is done
     interval: 10s
     input_series:
       - { series: 'kunci_leads{job="kunci", instance="a"}', values: "1x5 stale" }
-      - { series: 'kunci_leads{job="kunci", instance="b"}', values: "0x6 1x20" }
-      - { series: 'kunci_jobs{job="kunci", instance="a", state="failed"}', values: "0 1x4 stale" }
-      - { series: 'kunci_jobs{job="kunci", instance="b", state="failed"}', values: "0 1x13 0x12" }
-      - { series: 'kunci_leads{job="kunci-other", instance="a"}', values: "1x26" }
-      - { series: 'kunci_jobs{job="kunci-other", instance="a", state="failed"}', values: "0 1 1 0 1 1 0 1 1 0 1 1 0 1 0x12" }
+      - { series: 'kunci_leads{job="kunci", instance="b"}', values: "0x6 1x30" }
+      - { series: 'kunci_jobs{job="kunci", instance="b", state="failed"}', values: "0 1x12 0x20" }
+      - { series: 'kunci_jobs{job="kunci", instance="b", state="overdue"}', values: "0x13 1x12 0x9" }
+      - { series: 'kunci_job_state{job="kunci", instance="a", resource="report", state="failed"}', values: "_ 1x4 stale" }
+      - { series: 'kunci_job_state{job="kunci", instance="b", resource="report", state="failed"}', values: "_ 1x4 stale _ 1x5 stale" }
+      - { series: 'kunci_job_state{job="kunci", instance="b", resource="report", state="overdue"}', values: "_x14 1x12 stale" }
+      - { series: 'kunci_job_state{job="kunci", instance="c", resource="report", state="overdue"}', values: "_x14 1x12 stale" }
+      - { series: 'kunci_job_state{job="kunci", instance="b", resource="report", state="done"}', values: "_x27 1" }
     alert_rule_test:
-      - { alertname: KunciJobNeedsAttention, eval_time: 129s, exp_alerts: [] }
+      - { alertname: KunciJobNeedsAttention, eval_time: 249s, exp_alerts: [] }
       - alertname: KunciJobNeedsAttention
-        eval_time: 130s
+        eval_time: 250s
         exp_alerts:
-          - exp_labels: { job: kunci, state: failed, severity: warning }
+          - exp_labels: { job: kunci, resource: report, severity: warning }
             exp_annotations:
-              summary: "1 of the jobs at kunci need attention: failed"
+              summary: "the job report at kunci needs attention: overdue"
               runbook: docs/on-call.md#kuncijobneedsattention
-          - exp_labels: { job: kunci-other, state: failed, severity: warning }
-            exp_annotations:
-              summary: "1 of the jobs at kunci-other need attention: failed"
-              runbook: docs/on-call.md#kuncijobneedsattention
-      - { alertname: KunciJobNeedsAttention, eval_time: 205s, exp_alerts: [] }
+      - { alertname: KunciJobNeedsAttention, eval_time: 270s, exp_alerts: [] }
 
-  - name: jobs hang and are overdue; a short failure and the count of a node that is cut off raise nothing
+  - name: one job hangs, one fails in every run, and the counts have those that Prometheus may not read or doesn't scrape
     interval: 10s
     input_series:
-      - { series: 'kunci_leads{job="kunci", instance="a"}', values: "1x13" }
-      - { series: 'kunci_leads{job="kunci", instance="b"}', values: "0x13" }
-      - { series: 'kunci_jobs{job="kunci", instance="a", state="done"}', values: "50x13" }
-      - { series: 'kunci_jobs{job="kunci", instance="a", state="failed"}', values: "1x3 0x9" }
-      - { series: 'kunci_jobs{job="kunci", instance="a", state="hanging"}', values: "1x13" }
-      - { series: 'kunci_jobs{job="kunci", instance="a", state="overdue"}', values: "2x13" }
-      - { series: 'kunci_jobs{job="kunci", instance="b", state="overdue"}', values: "52x13" }
+      - { series: 'kunci_leads{job="kunci", instance="a"}', values: "1x24" }
+      - { series: 'kunci_jobs{job="kunci", instance="a", state="done"}', values: "50x24" }
+      - { series: 'kunci_jobs{job="kunci", instance="a", state="failed"}', values: "1x4 0 1x4 0 1x4 0 1x6" }
+      - { series: 'kunci_jobs{job="kunci", instance="a", state="hanging"}', values: "3x24" }
+      - { series: 'kunci_job_state{job="kunci", instance="a", resource="poll", state="hanging"}', values: "1x24" }
+      - { series: 'kunci_job_state{job="kunci", instance="b", resource="poll", state="hanging"}', values: "1x24" }
+      - { series: 'kunci_job_state{job="kunci", resource="sync", state="failed"}', values: "1x4 stale 1x4 stale 1x4 stale 1x6" }
+      - { series: 'kunci_leads{job="kunci-other", instance="a"}', values: "1x5 stale" }
+      - { series: 'kunci_leads{job="kunci-other", instance="b"}', values: "0x7 1x16" }
+      - { series: 'kunci_jobs{job="kunci-other", instance="a", state="failed"}', values: "1x5 stale" }
+      - { series: 'kunci_jobs{job="kunci-other", instance="b", state="overdue"}', values: "0x7 1x16" }
     alert_rule_test:
+      - { alertname: KunciJobNeedsAttention, eval_time: 239s, exp_alerts: [] }
       - alertname: KunciJobNeedsAttention
-        eval_time: 2m
+        eval_time: 240s
         exp_alerts:
-          - exp_labels: { job: kunci, state: hanging, severity: warning }
+          - exp_labels: { job: kunci, resource: poll, severity: warning }
             exp_annotations:
-              summary: "1 of the jobs at kunci need attention: hanging"
+              summary: "the job poll at kunci needs attention: hanging"
               runbook: docs/on-call.md#kuncijobneedsattention
-          - exp_labels: { job: kunci, state: overdue, severity: warning }
+          - exp_labels: { job: kunci, resource: sync, severity: warning }
             exp_annotations:
-              summary: "2 of the jobs at kunci need attention: overdue"
+              summary: "the job sync at kunci needs attention: failed"
               runbook: docs/on-call.md#kuncijobneedsattention
+          - exp_labels: { job: kunci, severity: warning }
+            exp_annotations:
+              summary: "2 of the jobs at kunci need attention: `kunci jobs --attention` names them"
+              runbook: docs/on-call.md#kuncijobneedsattention
+          - exp_labels: { job: kunci-other, severity: warning }
+            exp_annotations:
+              summary: "1 of the jobs at kunci-other need attention: `kunci jobs --attention` names them"
+              runbook: docs/on-call.md#kuncijobneedsattention
+
+  - name: a job that its third attempt repairs, and the count of a node that is cut off, raise nothing
+    interval: 10s
+    input_series:
+      # The second attempt takes 50 s, and the third is still running.
+      - { series: 'kunci_job_state{job="kunci", resource="report", state="failed"}', values: "1 stale _x4 1x5 stale" }
+      - { series: 'kunci_leads{job="kunci-other", instance="a"}', values: "1x24" }
+      - { series: 'kunci_leads{job="kunci-other", instance="b"}', values: "0x24" }
+      - { series: 'kunci_jobs{job="kunci-other", instance="a", state="failed"}', values: "1 0x4 1x5 0x12" }
+      - { series: 'kunci_jobs{job="kunci-other", instance="b", state="overdue"}', values: "52x24" }
+    promql_expr_test:
+      - { expr: 'count_over_time(ALERTS{alertname="KunciJobNeedsAttention", alertstate="firing"}[5m])', eval_time: 4m }
 
   - name: the standbys of many jobs are no growing queue
     interval: 1s

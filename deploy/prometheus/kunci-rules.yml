@@ -100,18 +100,41 @@ groups:
           runbook: docs/on-call.md#kunciqueuegrowing
 
       - alert: KunciJobNeedsAttention
-        # Only a leader counts, because a node that is cut off sees no starts. The ranges bridge a change of leader, and the
-        # short runs of a job that fails again and again.
+        # The state is the value and no label, so that a change of state doesn't begin a new alert. The ranges bridge a change of
+        # leader, and the short runs of a job that fails again and again.
         expr: |
-          max by (job, state) (
-            max_over_time(kunci_jobs{state=~"failed|hanging|overdue"}[1m])
-            and on (job, instance) max_over_time(kunci_leads[1m]) == 1
-          ) > 0
-        for: 2m
+          max by (job, resource) (
+            1 * max_over_time(kunci_job_state{state="failed"}[1m])
+            or 2 * max_over_time(kunci_job_state{state="hanging"}[1m])
+            or 3 * max_over_time(kunci_job_state{state="overdue"}[1m])
+          )
+          unless on (job, resource) kunci_job_state{state="done"}
+        # The default pauses of 10 s and 1 min, with a minute of the range after each, are over by then.
+        for: 4m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} of the jobs at {{ $labels.job }} need attention: {{ $labels.state }}"
+          summary: >-
+            the job {{ $labels.resource }} at {{ $labels.job }} needs attention:
+            {{ if eq $value 1.0 }}failed{{ else if eq $value 2.0 }}hanging{{ else }}overdue{{ end }}
+          runbook: docs/on-call.md#kuncijobneedsattention
+
+      - alert: KunciJobNeedsAttention
+        # The jobs that the rule above can't name, because /metrics/jobs isn't scraped or its caller may not read them. Only a leader's
+        # count is used, because a node that is cut off sees no starts.
+        expr: |
+          max by (job) (max_over_time((
+            sum by (job, instance) (kunci_jobs{state=~"failed|hanging|overdue"}) and on (job, instance) kunci_leads == 1
+          )[1m:5s]))
+          - (
+            max_over_time(count by (job) (group by (job, resource) (kunci_job_state{state=~"failed|hanging|overdue"}))[1m:5s])
+            or 0 * group by (job) (kunci_leads)
+          ) > 0
+        for: 4m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} of the jobs at {{ $labels.job }} need attention: `kunci jobs --attention` names them"
           runbook: docs/on-call.md#kuncijobneedsattention
 
       - alert: KunciFsyncSlow

@@ -183,7 +183,8 @@ metrics:
   labels: {}
   # How often the nodes are scraped and the alerts are evaluated.
   interval: 15s
-  # The PodMonitor's existing Secret with metrics.token, if it isn't NAME-metrics. The token's caller needs the right `monitor`.
+  # The PodMonitor's existing Secret with metrics.token, if it isn't NAME-metrics. The token's caller needs the right `monitor`,
+  # and `read` for the jobs that alerts are to name.
   secret: ""
 
 selfMending:

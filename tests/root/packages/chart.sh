@@ -21,18 +21,21 @@ jq -r '.spec.podMetricsEndpoints[0] | .tlsConfig.ca.secret, .authorization.crede
     while read -r name key; do secret "$name" "$key" >"secrets/monitor-$key"; done
 # Debian's Prometheus can't discover pods itself.
 kubectl get pods --output json --selector "$(jq -r '.spec.selector.matchLabels | to_entries | map("\(.key)=\(.value)") | join(",")' monitor.json)" >pods.json
-jq -r --slurpfile pods pods.json '.spec.podMetricsEndpoints[0] | .port as $port | {
-    job_name: "monitor", scheme, scrape_interval: .interval,
+jq -r --slurpfile pods pods.json '
+def rules: map({ target_label: .targetLabel, source_labels: .sourceLabels, replacement: (.replacement // "$1") });
+.spec.podMetricsEndpoints[] | .port as $port | {
+    job_name: "monitor\(.path)", metrics_path: .path, scheme, scrape_interval: .interval,
     static_configs: $pods[0].items | map({
         targets: ["\(.status.podIP):\(.spec.containers[].ports[] | select(.name == $port).containerPort)"],
         labels: { __meta_kubernetes_pod_name: .metadata.name } }),
     tls_config: { ca_file: "monitor-\(.tlsConfig.ca.secret.key)", server_name: .tlsConfig.serverName },
     authorization: { credentials_file: "monitor-\(.authorization.credentials.key)" },
-    relabel_configs: .relabelings | map({ target_label: .targetLabel, source_labels: .sourceLabels, replacement: (.replacement // "$1") })
+    relabel_configs: .relabelings | rules, metric_relabel_configs: .metricRelabelings | rules
 } | "  - \(.)"' monitor.json >>secrets/scrape.yml
 daemon prometheus --config.file secrets/scrape.yml --storage.tsdb.path "$kube/prometheus"
-scraped() { curl -sf 127.0.0.1:9090/api/v1/query --data 'query=kunci_leads{job="kunci.kunci"}' | jq '.data.result | length'; }
-eventually prints 6 scraped
+scraped() { curl -sf 127.0.0.1:9090/api/v1/query --data "query=$1{job=\"kunci.kunci\"}" | jq '.data.result | length'; }
+kunci exec jobs/scraped --cron @yearly -- true
+for series in kunci_leads kunci_job_state up; do eventually prints 6 scraped "$series"; done
 kill $!
 
 page "Back up" docs/kubernetes.md

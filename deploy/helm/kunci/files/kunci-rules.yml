@@ -95,15 +95,35 @@ groups:
 
       - alert: KunciJobNeedsAttention
         expr: |
-          max by (job, state) (
-            max_over_time(kunci_jobs{state=~"failed|hanging|overdue"}[1m])
-            and on (job, instance) max_over_time(kunci_leads[1m]) == 1
-          ) > 0
-        for: 2m
+          max by (job, resource) (
+            1 * max_over_time(kunci_job_state{state="failed"}[1m])
+            or 2 * max_over_time(kunci_job_state{state="hanging"}[1m])
+            or 3 * max_over_time(kunci_job_state{state="overdue"}[1m])
+          )
+          unless on (job, resource) kunci_job_state{state="done"}
+        for: 4m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} of the jobs at {{ $labels.job }} need attention: {{ $labels.state }}"
+          summary: >-
+            the job {{ $labels.resource }} at {{ $labels.job }} needs attention:
+            {{ if eq $value 1.0 }}failed{{ else if eq $value 2.0 }}hanging{{ else }}overdue{{ end }}
+          runbook: docs/on-call.md#kuncijobneedsattention
+
+      - alert: KunciJobNeedsAttention
+        expr: |
+          max by (job) (max_over_time((
+            sum by (job, instance) (kunci_jobs{state=~"failed|hanging|overdue"}) and on (job, instance) kunci_leads == 1
+          )[1m:5s]))
+          - (
+            max_over_time(count by (job) (group by (job, resource) (kunci_job_state{state=~"failed|hanging|overdue"}))[1m:5s])
+            or 0 * group by (job) (kunci_leads)
+          ) > 0
+        for: 4m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} of the jobs at {{ $labels.job }} need attention: `kunci jobs --attention` names them"
           runbook: docs/on-call.md#kuncijobneedsattention
 
       - alert: KunciFsyncSlow

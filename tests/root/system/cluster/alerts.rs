@@ -1,7 +1,7 @@
 //! The alerts of `deploy/` in a real Prometheus, which watches a real cluster.
 
 use crate::helpers::until_seen;
-use kunci_harness::cluster::acquire;
+use kunci_harness::cluster::{acquire, refused};
 use kunci_harness::processes::Background;
 use kunci_harness::{Cluster, free_port, root, until, until_some};
 use serde_json::Value;
@@ -29,7 +29,7 @@ impl Prometheus {
         // These nodes have neither TLS nor access.
         let secured =
             example.find("    scheme: https").unwrap()..example.find("    static_configs:").unwrap();
-        let plain = example.replace(&example[secured], "");
+        let plain = example.replace(&example[secured], "").replace("interval: 15s", "interval: 1s");
         std::fs::write(directory.join("prometheus.yml"), plain).unwrap();
         std::fs::copy(deploy.join("kunci-rules.yml"), directory.join("kunci-rules.yml")).unwrap();
         let http = SocketAddr::from(([127, 0, 0, 1], free_port()));
@@ -59,6 +59,28 @@ impl Prometheus {
     fn fires(&self, alert: &str) {
         until(&format!("{alert} fires"), || self.firing().iter().any(|firing| firing == alert));
     }
+}
+
+/// The rules' own tests cover the minutes for which the alert is pending.
+#[test]
+fn a_failed_job_has_one_alert_with_its_name() {
+    let nodes = Cluster::of(3).start();
+    let prometheus = Prometheus::start(nodes.directory(), &[0, 1, 2].map(|index| nodes.address(index)));
+    let name = r#"jobs/"a"\b"#;
+
+    refused(1, &format!("exec {name} --cron @yearly --endpoints {} -- false", nodes.address(0)));
+
+    let labels = || {
+        let answer = prometheus.ask("/api/v1/alerts").unwrap_or_default();
+        let alerts = answer["data"]["alerts"].as_array().into_iter().flatten();
+        let labels = alerts.map(|alert| alert["labels"].clone());
+        labels.filter(|labels| labels["alertname"] == "KunciJobNeedsAttention").collect::<Vec<_>>()
+    };
+    until_seen(
+        "one alert names the job",
+        labels,
+        |labels| matches!(&labels[..], [one] if one["resource"] == name && one["job"] == "kunci"),
+    );
 }
 
 /// Kill the leader, fill a hot queue, stop a holder.  Each is an alert.
