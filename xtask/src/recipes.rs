@@ -28,11 +28,14 @@ const PROVIDER: Tool = Tool {
 /// Installs what is missing, and runs the tests with these names, or all.
 pub(crate) fn run(repo: &Repo, names: &[String]) -> anyhow::Result<()> {
     programs::provide_all(&[
+        "faketime",
         "make",
+        "mount",
         "npm",
         "rsync",
         "setpriv",
         "sudo",
+        "unshare",
         "/usr/lib/postgresql/*/bin/postgres",
     ])?;
     let (tests, work) = (repo.root().join("tests/programs/recipes"), repo.target().join("recipes"));

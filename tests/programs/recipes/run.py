@@ -5,6 +5,7 @@ import signal
 import sys
 import unittest
 
+from daylight_saving import DaylightSaving  # noqa: F401
 from jobs import Jobs, Sidecars  # noqa: F401
 from migrations import Migrations  # noqa: F401
 from pipelines import Pipelines, StoppedPipelines  # noqa: F401
