@@ -12,6 +12,7 @@ use crate::nodes::{ClusterOptions, NodeProcesses};
 use crate::proxy::{LineProxy, field};
 use crate::script::{LETTERS, Scenario, ScriptStep};
 use crate::scripted::ScriptedNode;
+use crate::test_server::TestServer;
 use anyhow::{Context, ensure};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -44,9 +45,10 @@ pub(crate) struct ScenarioChecker<'a> {
     changed_at: Instant,
     /// The driver that was killed last. It is kept so that its guardian can finish.
     killed: Option<Driver>,
-    /// In a scenario that has scripted nodes, these don't run, and lend them their addresses.
+    /// In a scenario that has scripted nodes or a test server, these don't run, and lend them their addresses.
     nodes: NodeProcesses,
     scripted: BTreeMap<&'a str, ScriptedNode>,
+    test_server: Option<TestServer>,
 }
 
 /// The whole line with which a driver answered its last command, and how long that took.
@@ -65,6 +67,8 @@ impl<'a> ScenarioChecker<'a> {
     ) -> anyhow::Result<()> {
         let (options, steps) = cluster_options(&scenario.steps)?;
         let (nodes, scripted) = start_nodes(kunci, options, &scenario.steps).await?;
+        let has_test_server = scenario.steps.first().is_some_and(|first| first.words == ["test", "server"]);
+        let test_server = if has_test_server { Some(TestServer::start(&nodes).await?) } else { None };
         let (drivers, proxies, answers, transferred, cursor, killed) = Default::default();
         let (largest_token, changed_at) = (options.token_floor, Instant::now());
         let mut checker = Self {
@@ -80,6 +84,7 @@ impl<'a> ScenarioChecker<'a> {
             killed,
             nodes,
             scripted,
+            test_server,
         };
         checker.begin(steps).await?;
         for step in steps {
@@ -155,6 +160,7 @@ async fn start_nodes<'a>(
     let (names, are_cells) = match steps.first().map(|first| &first.words[..]) {
         Some(["scripted", "cells", names @ ..]) => (names, true),
         Some(["scripted", names @ ..]) => (names, false),
+        Some(["test", "server"]) => return Ok((NodeProcesses::stopped(kunci, options), scripted)),
         _ => return Ok((NodeProcesses::form(kunci, options).await.context("form the cluster")?, scripted)),
     };
     let nodes = NodeProcesses::stopped(kunci, options);
@@ -176,7 +182,7 @@ fn cluster_options<'s, 'a>(
         Some(["secure", "cells"]) => {
             (ClusterOptions { is_secure: true, has_cells: true, ..usual }, &steps[1..])
         }
-        Some(["single"]) => (ClusterOptions { is_single: true, ..usual }, &steps[1..]),
+        Some(["single"] | ["test", "server"]) => (ClusterOptions { is_single: true, ..usual }, &steps[1..]),
         Some(["scripted", ..]) => (usual, &steps[1..]),
         Some(["priority"]) => (ClusterOptions { is_priority: true, ..usual }, &steps[1..]),
         Some(["floor", floor]) => (ClusterOptions { token_floor: floor.parse()?, ..usual }, &steps[1..]),

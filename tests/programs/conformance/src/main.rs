@@ -18,6 +18,7 @@ mod scenarios;
 mod script;
 mod scripted;
 mod table;
+mod test_server;
 mod wait;
 
 use anyhow::{Context, anyhow};

@@ -5,6 +5,7 @@ use crate::proxy::field;
 use crate::script::{ScriptStep, seconds};
 use crate::wait::until_ok;
 use anyhow::{Context, bail, ensure};
+use jiff::Timestamp;
 use kunci_harness::HANG;
 use percent_encoding::percent_decode_str;
 use rustix::process::Signal;
@@ -69,7 +70,9 @@ impl<'a> ScenarioChecker<'a> {
     async fn compound_step(&mut self, letter: &'a str, step: &ScriptStep<'a>) -> anyhow::Result<String> {
         match step.words[1..] {
             ["connects"] => self.connect(letter, Some(step)).await,
-            ["error" | "field" | "says" | "names" | "took", ..] => self.look_at_answer(letter, step),
+            ["error" | "field" | "says" | "names" | "took" | "scheduled", ..] => {
+                self.look_at_answer(letter, step)
+            }
             ["logged", ref words @ ..] => {
                 let (driver, text) = (self.driver(letter)?, words.join(" "));
                 until_ok(async || {
@@ -137,6 +140,10 @@ impl<'a> ScenarioChecker<'a> {
         let text = match step.words[1..] {
             ["error"] => return Ok(format!("{} {}", value("certainty")?, value("retry")?)),
             ["field", name] => return Ok(percent_decode_str(value(name)?).decode_utf8()?.into_owned()),
+            ["scheduled"] => {
+                let time = field(line, "scheduled_at=").map(str::parse::<Timestamp>).transpose()?;
+                return Ok(time.map_or("none".to_owned(), |time| time.to_string()));
+            }
             ["took", "at", "least", least] => {
                 ensure!(*time >= seconds(least)?, "found {time:?}");
                 return Ok(String::new());
@@ -195,7 +202,7 @@ impl<'a> ScenarioChecker<'a> {
 fn driver_fields(step: &ScriptStep) -> anyhow::Result<String> {
     let field = |&(name, value): &(&str, &str)| match name {
         "ttl" if value == "default" => Ok(String::new()),
-        "ttl" | "wait" | "time" | "close" | "once" | "every" | "leaps" => {
+        "ttl" | "wait" | "time" | "close" | "once" | "every" | "retry_after" | "leaps" => {
             Ok(format!(" {name}={}", seconds(value)?.as_millis()))
         }
         _ => Ok(format!(" {name}={value}")),

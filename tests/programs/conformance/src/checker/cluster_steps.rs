@@ -27,6 +27,10 @@ impl ScenarioChecker<'_> {
                 .await;
             }
             ["pass", time] => sleep(seconds(time)?).await,
+            ["date", time] => {
+                let server = self.test_server.as_mut().context("the first step isn't `test server`")?;
+                server.set_date(time.parse()?).await?;
+            }
             ["operator", "ends", "session", "of", letter] => {
                 let (id, _) = self
                     .proxy(letter)?

@@ -67,6 +67,7 @@ impl<'a> ScenarioChecker<'a> {
                 None => command += &format!(" {field}={}", utf8_percent_encode(&path, NON_ALPHANUMERIC)),
             }
         }
+        variables.extend(option("tz").map(|zone| ("TZ", zone.to_owned())));
         let sessions = (self.settings.has_sessions && self.scripted.is_empty()).then_some("true");
         for (name, usual) in [("best_effort", None), ("discover", None), ("sessions", sessions)] {
             command.extend(option(name).or(usual).map(|value| format!(" {name}={value}")));

@@ -162,10 +162,16 @@ fn fields(step: &ScriptStep) -> String {
     step.fields.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
 }
 
-/// Whether a line has all these words. A word that ends with `*` stands for any that begins so.
+/// Whether a line has all these words, and none of those that begin with `!`.
 fn has_words(line: &str, wanted: &[&str]) -> bool {
-    wanted.iter().all(|wanted| match wanted.strip_suffix('*') {
-        Some(start) => field(line, start).is_some(),
-        None => line.split(' ').any(|word| word == *wanted),
+    wanted.iter().all(|wanted| match wanted.strip_prefix('!') {
+        Some(unwanted) => !has_word(line, unwanted),
+        None => has_word(line, wanted),
     })
+}
+
+/// `35*` stands for any word that begins with 35, and `*35*` for any that contains it.
+fn has_word(line: &str, wanted: &str) -> bool {
+    let Some(start) = wanted.strip_suffix('*') else { return line.split(' ').any(|word| word == wanted) };
+    start.strip_prefix('*').map_or_else(|| field(line, start).is_some(), |part| line.contains(part))
 }

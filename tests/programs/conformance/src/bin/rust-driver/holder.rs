@@ -71,7 +71,12 @@ async fn hold(command: &DriverCommand, client: &Client) -> anyhow::Result<&'stat
         Ok(())
     };
     if command.text("way")? == "once" {
-        let job = request.once(command.time("at_least")?).fail_if_busy();
+        // The table judges when the lock passes on, which a pause or a bound on the attempts would delay.
+        let job = request
+            .once(command.time("at_least")?)
+            .attempts(1_000)
+            .retry_after(Duration::ZERO)
+            .fail_if_busy();
         Ok(job.run(body).await?.map_or("done", |()| "ok"))
     } else {
         request.with(body).await?.map(|()| "ok")

@@ -20,6 +20,8 @@ use tokio::time::{sleep, timeout};
 enum TaskEnd {
     Held(HeldLock),
     Word(&'static str),
+    /// How the run of a calendar's job has ended, and its scheduled time.
+    Scheduled(&'static str, String),
     /// The body of `works` never began.
     NotEntered(Error),
 }
@@ -84,6 +86,7 @@ impl DriverLocks {
             "ends" => match self.tasks.remove(key).context("nothing was begun")?.await?? {
                 TaskEnd::Held(lock) => self.keep(key, lock),
                 TaskEnd::Word(word) => word,
+                TaskEnd::Scheduled(word, time) => return Ok(format!("{word} scheduled_at={time}")),
                 TaskEnd::NotEntered(error) => {
                     return Ok(format!("not_entered kind={}", words::error(&error)));
                 }
@@ -239,13 +242,21 @@ impl DriverLocks {
     }
 }
 
-/// The job of the command `works`, if it names one. No call of this library takes both a period and a time.
+/// The job of the command `works`, if it names one. No call of this library takes two schedules.
 fn job(request: LockRequest, command: &DriverCommand) -> anyhow::Result<Option<RunOnce>> {
-    let mut job = match (command.optional("every"), command.optional("once")) {
-        (None, None) => return Ok(None),
-        (Some(_), None) => request.every(command.time("every")?),
-        (_, Some(_)) => request.once(command.time("once")?),
+    let mut job = match (command.optional("cron"), command.optional("every"), command.optional("once")) {
+        (None, None, None) => return Ok(None),
+        (Some(expression), ..) => request.cron(expression),
+        (_, Some(_), _) => request.every(command.time("every")?),
+        (.., Some(_)) => request.once(command.time("once")?),
     };
+    if let Some(zone) = command.optional("tz") {
+        job = job.tz(zone);
+    }
+    if command.optional("again").is_some() {
+        job = job.again();
+    }
+    job = command.set_time("retry_after", job, RunOnce::retry_after)?;
     if let Some(attempts) = command.optional("attempts") {
         job = job.attempts(attempts.parse()?);
     }
@@ -260,28 +271,42 @@ struct TaskBody {
     clock: MovableClock,
 }
 
+/// The error of that body. Its type is the cause of a failed run.
+enum OwnError {
+    Body,
+    Library(Error),
+}
+
+impl From<Error> for OwnError {
+    fn from(error: Error) -> Self {
+        Self::Library(error)
+    }
+}
+
 /// Runs the body under the lock of `request`, or as the job if there is one.
 async fn work(request: LockRequest, job: Option<RunOnce>, body: TaskBody) -> Result<TaskEnd, Error> {
-    let mut was_entered = false;
-    let run = async |_: &HeldLock| {
-        was_entered = true;
+    let (mut was_entered, mut scheduled_at) = (false, None);
+    let run = async |lock: &HeldLock| {
+        (was_entered, scheduled_at) = (true, lock.scheduled_at().map(str::to_owned));
         sleep(body.time).await;
         if let Some(time) = body.leap {
             body.clock.advance(time);
         }
-        anyhow::ensure!(!body.fails, "the body's own error");
-        Ok("finished")
+        if body.fails { Err(OwnError::Body) } else { Ok("finished") }
     };
     let ended = match job {
         Some(job) => job.run(run).await.map(|word| word.unwrap_or("skipped")),
         None => request.with(run).await.unwrap_or_else(|error| Err(error.into())),
     };
-    match ended.map_err(anyhow::Error::downcast::<Error>) {
-        Ok(word) => Ok(TaskEnd::Word(word)),
-        Err(Err(_)) => Ok(TaskEnd::Word("own_error")),
-        Err(Ok(error)) if !was_entered => Ok(TaskEnd::NotEntered(error)),
-        Err(Ok(error)) if matches!(error.kind(), ErrorKind::Lost(_)) => Ok(TaskEnd::Word("stopped")),
-        Err(Ok(error)) if *error.kind() == ErrorKind::Unrecorded => Ok(TaskEnd::Word("unrecorded")),
-        Err(Ok(error)) => Err(error),
-    }
+    let word = match ended {
+        Ok(word) => word,
+        Err(OwnError::Body) => "own_error",
+        Err(OwnError::Library(error)) => match error.kind() {
+            _ if !was_entered => return Ok(TaskEnd::NotEntered(error)),
+            ErrorKind::Lost(_) => "stopped",
+            ErrorKind::Unrecorded => "unrecorded",
+            _ => return Err(error),
+        },
+    };
+    Ok(scheduled_at.map_or(TaskEnd::Word(word), |time| TaskEnd::Scheduled(word, time)))
 }

@@ -35,6 +35,7 @@ pub(crate) fn error(error: &Error) -> String {
         ErrorKind::Unreachable => "unreachable",
         ErrorKind::Unavailable(_) => "unavailable",
         ErrorKind::Closed => "closed",
+        ErrorKind::OtherSchedule => "other_schedule",
         ErrorKind::Refused(code) => code.as_str(),
         _ => "other",
     };
