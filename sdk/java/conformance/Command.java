@@ -60,8 +60,12 @@ record Command(String verb, Map<String, String> fields) {
             case "delay" -> request.lockDelay(time(name));
             case "id" -> request.requestId(text(name));
             case "metadata" -> request.metadata(text(name));
+            case "cron" -> request.cron(text(name));
+            case "tz" -> request.tz(text(name));
             case "every" -> request.every(time(name));
             case "attempts" -> request.attempts(number(name));
+            case "retry_after" -> request.retryAfter(time(name));
+            case "again" -> request.again();
             case "fail_if_busy" -> request.failIfBusy();
             case "mode" -> request.shared();
             case "permits" -> {

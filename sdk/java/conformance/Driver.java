@@ -3,11 +3,11 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.io.BufferedReader;
 import java.io.FileDescriptor;
 import java.io.FileInputStream;
-import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.format.DateTimeFormatter;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
@@ -25,7 +25,8 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
 import kunci.client.Client;
 import kunci.client.CursorListing;
 import kunci.client.Election;
@@ -61,6 +62,14 @@ final class Driver {
 
   private interface Step {
     void run() throws Exception;
+  }
+
+  private static final class OwnError extends Exception {
+    private static final long serialVersionUID = 1;
+
+    OwnError() {
+      super("private");
+    }
   }
 
   public static void main(String[] arguments) {
@@ -267,39 +276,46 @@ final class Driver {
   }
 
   private String work(Command command) throws InterruptedException {
-    AtomicBoolean isEntered = new AtomicBoolean();
+    AtomicReference<HeldLock> entered = new AtomicReference<>();
     try {
-      if (command.has("once") || command.has("every") || command.has("attempts")) {
-        LockedTask<IOException> job = lock -> body(command, isEntered);
+      if (Stream.of("once", "cron", "tz", "every", "attempts", "retry_after", "again")
+          .anyMatch(command::has)) {
+        LockedTask<OwnError> job = lock -> body(command, lock, entered);
         boolean ran =
             command.has("once")
                 ? request(command).runOnce(command.time("once"), job)
                 : request(command).runOnce(job);
-        return ran ? "finished" : "skipped";
+        return ran ? "finished" + scheduledAt(entered.get()) : "skipped";
       }
-      return request(command).call(lock -> body(command, isEntered));
-    } catch (IOException e) {
-      return "own_error";
+      return request(command).call(lock -> body(command, lock, entered));
+    } catch (OwnError e) {
+      return "own_error" + scheduledAt(entered.get());
     } catch (KunciException e) {
       if (e.kind() == ErrorKind.UNRECORDED) {
         return "unrecorded";
       }
-      if (isEntered.get() && e.kind() != ErrorKind.LOST) {
+      if (entered.get() != null && e.kind() != ErrorKind.LOST) {
         throw e;
       }
-      return isEntered.get() ? "stopped" : "not_entered kind=" + describe(e);
+      return entered.get() != null ? "stopped" : "not_entered kind=" + describe(e);
     }
   }
 
-  private String body(Command command, AtomicBoolean isEntered)
-      throws IOException, InterruptedException {
-    isEntered.set(true);
+  private static String scheduledAt(HeldLock run) {
+    return run.scheduledAt()
+        .map(time -> " scheduled_at=" + DateTimeFormatter.ISO_OFFSET_DATE_TIME.format(time))
+        .orElse("");
+  }
+
+  private String body(Command command, HeldLock lock, AtomicReference<HeldLock> entered)
+      throws OwnError, InterruptedException {
+    entered.set(lock);
     Thread.sleep(command.number("time"));
     if (command.has("leaps")) {
       clock.leap(command.time("leaps"));
     }
     if (command.has("fails")) {
-      throw new IOException("the body's own error");
+      throw new OwnError();
     }
     return "finished";
   }
@@ -331,12 +347,12 @@ final class Driver {
     try {
       election.run(lock -> lead(lock, command));
       return "finished";
-    } catch (IOException e) {
+    } catch (OwnError e) {
       return "own_error";
     }
   }
 
-  private void lead(HeldLock lock, Command command) throws IOException, InterruptedException {
+  private void lead(HeldLock lock, Command command) throws OwnError, InterruptedException {
     keep(lock);
     led.add(lock.resource());
     try {
@@ -354,7 +370,7 @@ final class Driver {
       led.remove(lock.resource());
     }
     if (command.has("fails")) {
-      throw new IOException("the body's own error");
+      throw new OwnError();
     }
   }
 

@@ -1,10 +1,10 @@
 package example;
 
-import java.time.Duration;
 import kunci.client.Client;
 
 /**
- * A program for the crontab of each machine. One of them does the work, and another if that fails.
+ * A program that the crontab of each machine starts at {@code 0 3 * * *}. One of them does the
+ * work, and another if that fails.
  */
 public final class NightlyJob {
   private NightlyJob() {}
@@ -12,7 +12,7 @@ public final class NightlyJob {
   public static void main(String[] arguments) throws InterruptedException {
     Client.shared()
         .lock("nightly")
-        .every(Duration.ofDays(1))
+        .cron("0 3 * * *")
         .runOnce(lock -> System.out.println("report under token " + lock.token()));
   }
 }

@@ -13,6 +13,7 @@ import kotlin.coroutines.Continuation;
 import kunci.client.Client;
 import kunci.client.junit.KunciExtension;
 import kunci.client.junit.TestServer;
+import kunci.client.shedlock.KunciLockProvider;
 import net.javacrumbs.shedlock.spring.annotation.EnableSchedulerLock;
 import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
 import org.junit.jupiter.api.Test;
@@ -94,7 +95,22 @@ class AsynchronousTasksTest {
     public void job() {}
   }
 
+  static class TemplateTask {
+    @SchedulerLock(name = "report/{customer}")
+    public void job(String customer) {}
+  }
+
+  static class MisspeltTask {
+    @SchedulerLock(name = "report/#{#custmer}")
+    public void job(String customer) {}
+  }
+
   static class Tasks {
+    @SchedulerLock(name = "${task.name:report}/#{#customer}/#{#p1}")
+    public String resourceFor(String customer, int year) {
+      return KunciLockProvider.currentLock().resource();
+    }
+
     @SchedulerLock(name = "job", lockAtLeastFor = "10m")
     public Object returning(Object work) {
       return work;
@@ -130,6 +146,8 @@ class AsynchronousTasksTest {
         PublisherTask.class,
         SuspendingTask.class,
         LaunchingTask.class,
+        TemplateTask.class,
+        MisspeltTask.class,
         AsyncTaskLockedByScheduler.class
       })
   void aTaskThatCannotBeLockedStopsTheStart(Class<?> task) {
@@ -149,6 +167,14 @@ class AsynchronousTasksTest {
     }
     assertHeldUntil(work);
     assertEquals(10, observer.status("shedlock/job").lockDelay().plusSeconds(30).toMinutes());
+  }
+
+  @Test
+  void aNameDependsOnPropertiesAndArguments() {
+    try (var context = run(Tasks.class)) {
+      assertEquals(
+          "shedlock/report/acme/2027", context.getBean(Tasks.class).resourceFor("acme", 2027));
+    }
   }
 
   @Test

@@ -19,6 +19,7 @@ class RunOnceTest extends WithProcesses {
 
   @Test
   void oneOfThreeProgramsRunsTheJobAndALateOneSkipsIt(TestServer kunci) throws Exception {
+    kunci.freeze();
     variables.put("KUNCI_ENDPOINTS", kunci.endpoint());
     int runs = 0;
     for (Process process :

@@ -28,6 +28,7 @@ import kunci.client.junit.TestServer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -53,11 +54,13 @@ class TransactionsTest {
   private final TestServer kunci;
   private final Client client;
   private final LockRequest request;
+  private final LockRequest unpaused;
 
   TransactionsTest(TestServer kunci) {
     this.kunci = kunci;
     client = kunci.client();
     request = client.lock("r").ttl(HOUR);
+    unpaused = request.retryAfter(Duration.ZERO);
   }
 
   @AfterEach
@@ -134,7 +137,7 @@ class TransactionsTest {
     TransactionStatus transaction = begin(PROPAGATION_REQUIRED);
     request.shared().run(lock -> {});
     for (LockRequest other : List.of(request, client.locks(List.of("q", "r")))) {
-      assertEquals(ErrorKind.INVALID, assertThrows(KunciException.class, other::acquire).kind());
+      assertInvalid(other::acquire);
       assertTrue(other.tryAcquire().isEmpty());
     }
     manager.commit(transaction);
@@ -168,27 +171,25 @@ class TransactionsTest {
   @Test
   void aJobIsDoneOnlyIfItsTransactionCommits() throws Exception {
     TransactionStatus first = begin(PROPAGATION_REQUIRED);
-    assertTrue(request.runOnce(HOUR, lock -> {}));
-    assertFalse(request.runOnce(HOUR, lock -> {}));
+    assertTrue(unpaused.runOnce(HOUR, lock -> {}));
+    assertFalse(unpaused.runOnce(HOUR, lock -> {}));
     manager.rollback(first);
     TransactionStatus second = begin(PROPAGATION_REQUIRED);
-    assertTrue(request.runOnce(HOUR, lock -> {}));
+    assertTrue(unpaused.runOnce(HOUR, lock -> {}));
     manager.commit(second);
-    assertFalse(request.runOnce(HOUR, lock -> {}));
+    assertFalse(unpaused.runOnce(HOUR, lock -> {}));
   }
 
   @Test
   void aJobWithAPeriodDoesNotStandByForItsOwnTransaction() throws Exception {
-    LockRequest job = request.every(HOUR);
+    LockRequest job = unpaused.every(HOUR);
     TransactionStatus first = begin(PROPAGATION_REQUIRED);
     assertTrue(job.runOnce(lock -> {}));
     assertFalse(job.runOnce(lock -> fail("it ran twice")));
     manager.rollback(first);
     TransactionStatus second = begin(PROPAGATION_REQUIRED);
     assertThrows(IOException.class, () -> job.runOnce(TransactionsTest::failingJob));
-    assertEquals(
-        ErrorKind.INVALID,
-        assertThrows(KunciException.class, () -> job.runOnce(lock -> fail("it ran"))).kind());
+    assertInvalid(() -> job.runOnce(lock -> fail("it ran")));
     manager.commit(second);
     TransactionStatus third = begin(PROPAGATION_REQUIRED);
     assertTrue(job.runOnce(HeldLock::close));
@@ -198,7 +199,7 @@ class TransactionsTest {
 
   @Test
   void aStandbyTakesOverAJobWhoseTransactionRollsBack() throws Exception {
-    LockRequest job = request.every(HOUR);
+    LockRequest job = unpaused.every(HOUR);
     TransactionStatus transaction = begin(PROPAGATION_REQUIRED);
     assertTrue(job.runOnce(lock -> {}));
     var standby = new FutureTask<>(() -> job.runOnce(lock -> {}));
@@ -226,14 +227,39 @@ class TransactionsTest {
   void aJobIsUndoneWithItsOwnSavepointOnly() throws Exception {
     TransactionStatus first = begin(PROPAGATION_REQUIRED);
     TransactionStatus around = begin(PROPAGATION_NESTED);
-    assertTrue(request.runOnce(HOUR, lock -> {}));
+    assertTrue(unpaused.runOnce(HOUR, lock -> {}));
     manager.rollback(around);
     manager.commit(first);
     TransactionStatus second = begin(PROPAGATION_REQUIRED);
-    assertTrue(request.runOnce(HOUR, lock -> {}));
+    assertTrue(unpaused.runOnce(HOUR, lock -> {}));
     manager.rollback(begin(PROPAGATION_NESTED));
     manager.commit(second);
-    assertFalse(request.runOnce(HOUR, lock -> {}));
+    assertFalse(unpaused.runOnce(HOUR, lock -> {}));
+  }
+
+  @Test
+  void aTransactionNeitherSkipsNorRepeatsAStartThatTheServerHasToDecide() throws Exception {
+    TransactionStatus transaction = begin(PROPAGATION_REQUIRED);
+    LockRequest daily = request.cron("@daily");
+    assertTrue(daily.runOnce(lock -> {}));
+    assertFalse(daily.runOnce(lock -> fail("it ran twice")));
+    assertInvalid(() -> daily.again().runOnce(lock -> fail("it ran")));
+    assertInvalid(() -> request.cron("@hourly").runOnce(lock -> fail("it ran")));
+    for (LockRequest job :
+        List.of(client.lock("p").attempts(1), client.lock("q").retryAfter(HOUR))) {
+      assertThrows(IOException.class, () -> job.runOnce(HOUR, TransactionsTest::failingJob));
+      assertInvalid(() -> job.runOnce(HOUR, lock -> fail("it ran")));
+    }
+    manager.rollback(transaction);
+    assertEquals(
+        2,
+        kunci.journal().stream()
+            .filter(entry -> entry.request().contains(" cause=java.io.IOException "))
+            .count());
+  }
+
+  private static void assertInvalid(Executable call) {
+    assertEquals(ErrorKind.INVALID, assertThrows(KunciException.class, call).kind());
   }
 
   private static void failingJob(HeldLock lock) throws IOException {

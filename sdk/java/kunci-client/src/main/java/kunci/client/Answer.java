@@ -1,5 +1,6 @@
 package kunci.client;
 
+import java.time.OffsetDateTime;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -48,7 +49,7 @@ sealed interface Answer {
 
   /**
    * The token is the lease's own, and the epoch is what a fence is shown. Only a grant of a pool
-   * has members.
+   * has members, and only that of a job with a calendar has a scheduled time.
    */
   record Granted(
       long token,
@@ -57,7 +58,8 @@ sealed interface Answer {
       long ttlMs,
       boolean isRepeated,
       Optional<InSession> inSession,
-      List<String> members)
+      List<String> members,
+      Optional<OffsetDateTime> scheduledAt)
       implements Answer {}
 
   /** The session's count of lost leases at a grant, and its age at that lease's hold limit. */

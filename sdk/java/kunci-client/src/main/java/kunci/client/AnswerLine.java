@@ -4,6 +4,8 @@ import static kunci.client.Coding.bad;
 
 import java.net.ProtocolException;
 import java.time.Duration;
+import java.time.OffsetDateTime;
+import java.time.format.DateTimeParseException;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -68,7 +70,8 @@ record AnswerLine(OptionalLong tag, Answer answer) {
               fields.number("ttl_ms"),
               fields.flag("repeated"),
               fields.inSession(),
-              fields.resources());
+              fields.resources(),
+              fields.scheduledAt());
       case 'B', 'K' ->
           new Answer.Kept(
               fields.sessionId(),
@@ -223,6 +226,14 @@ record AnswerLine(OptionalLong tag, Answer answer) {
         resources.add(Coding.decode("resources", raw));
       }
       return List.copyOf(resources);
+    }
+
+    Optional<OffsetDateTime> scheduledAt() throws ProtocolException {
+      try {
+        return textIfAny("scheduled_at").map(OffsetDateTime::parse);
+      } catch (DateTimeParseException e) {
+        throw bad("scheduled_at");
+      }
     }
 
     String sessionId() throws ProtocolException {

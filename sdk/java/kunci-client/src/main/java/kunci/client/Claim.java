@@ -1,6 +1,7 @@
 package kunci.client;
 
 import java.util.OptionalInt;
+import java.util.OptionalLong;
 
 /** The mode of an acquire, with its number of permits or the schedule of its job. */
 sealed interface Claim {
@@ -17,20 +18,30 @@ sealed interface Claim {
   }
 
   /** An exclusive claim that starts a job. */
-  sealed interface Start extends Claim {}
-
-  record Every(long period, OptionalInt attempts) implements Start {
+  record Start(JobSchedule schedule, OptionalInt attempts, OptionalLong retryAfter, boolean isAgain)
+      implements Claim {
     @Override
     public String field() {
       String most = attempts.isEmpty() ? "" : " attempts=" + attempts.getAsInt();
-      return " every=" + Coding.seconds(period) + most;
+      String pause =
+          retryAfter.isEmpty() ? "" : " retry_after=" + Coding.seconds(retryAfter.getAsLong());
+      return schedule.field() + most + pause + (isAgain ? " again=true" : "");
     }
-  }
 
-  record AtLeast(long time) implements Start {
-    @Override
-    public String field() {
-      return " at_least=" + Coding.seconds(time);
+    /** Whether this start is skipped after a success under that claim. */
+    boolean isSkippedAfter(Claim success) {
+      return !isAgain
+          && success instanceof Start earlier
+          && (schedule.equals(earlier.schedule) || (hasOnlyTime() && earlier.hasOnlyTime()));
+    }
+
+    /** Whether it may use a failed run's grant, of which the server counts and pauses no repeat. */
+    boolean mayReuseGrant() {
+      return hasOnlyTime() && attempts.isEmpty() && retryAfter.orElse(0) == 0;
+    }
+
+    private boolean hasOnlyTime() {
+      return schedule instanceof JobSchedule.AtLeast;
     }
   }
 

@@ -29,5 +29,10 @@ public enum ErrorKind {
   /** The client or the election is closed. */
   CLOSED,
   /** A job has succeeded, but the cluster hasn't confirmed that, so the job may run again. */
-  UNRECORDED
+  UNRECORDED,
+  /**
+   * The job didn't run, because it has just succeeded by another schedule. Either two different
+   * jobs have one name, or the job's schedule was changed.
+   */
+  OTHER_SCHEDULE
 }

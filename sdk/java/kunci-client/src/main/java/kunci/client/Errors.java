@@ -160,9 +160,12 @@ final class Errors {
           case "timed_out" -> ErrorKind.TIMED_OUT;
           case "cancelled" -> ErrorKind.CANCELLED;
           case "invalid", "out_of_policy" -> ErrorKind.INVALID;
+          case "other_schedule" -> ErrorKind.OTHER_SCHEDULE;
           default -> refused.ending().isPresent() ? ErrorKind.LEASE_ENDED : ErrorKind.REFUSED;
         };
-    if (kind != ErrorKind.INVALID && kind != ErrorKind.REFUSED) {
+    if (kind != ErrorKind.INVALID
+        && kind != ErrorKind.REFUSED
+        && kind != ErrorKind.OTHER_SCHEDULE) {
       return new KunciException(kind, refused.certainty(), Retry.ANYTIME, 0, code, refused.words());
     }
     boolean isBusy = TAKEN.contains(code) || code.equals("attempts_used");

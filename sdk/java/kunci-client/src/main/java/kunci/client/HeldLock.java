@@ -1,6 +1,7 @@
 package kunci.client;
 
 import java.time.Duration;
+import java.time.OffsetDateTime;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -44,6 +45,9 @@ public final class HeldLock implements AutoCloseable {
   /** What the holder's release has asked for, or null before it. */
   private volatile Closing givenBackWith;
 
+  /** What the job under this lock has thrown, or null. */
+  volatile Class<? extends Throwable> jobFailure;
+
   /** The thread that began a transfer, or null. */
   volatile Thread transferredBy;
 
@@ -86,6 +90,15 @@ public final class HeldLock implements AutoCloseable {
    */
   public long grantToken() {
     return holding.token;
+  }
+
+  /**
+   * Returns the time for which a job with a {@linkplain LockRequest#cron calendar} runs, with the
+   * offset of its zone. Every attempt gets the same time, so it can serve as an idempotency key or
+   * as the date of a report. Other locks, and adopted ones, have none.
+   */
+  public Optional<OffsetDateTime> scheduledAt() {
+    return holding.scheduledAt;
   }
 
   /**
@@ -406,7 +419,8 @@ public final class HeldLock implements AutoCloseable {
   }
 
   private CompletableFuture<Void> giveBack() {
-    return giveBack(Duration.ZERO);
+    Closing closing = jobFailure == null ? Closing.NONE : Closing.failedBy(jobFailure);
+    return giveBack(closing, closing);
   }
 
   private CompletableFuture<Void> giveBack(Duration closed) {

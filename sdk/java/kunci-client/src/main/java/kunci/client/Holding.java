@@ -1,6 +1,7 @@
 package kunci.client;
 
 import java.time.Duration;
+import java.time.OffsetDateTime;
 import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
@@ -34,6 +35,7 @@ final class Holding {
   final long token;
   final long epoch;
   final Secret leaseId;
+  final Optional<OffsetDateTime> scheduledAt;
   final Timing timing;
   final long lockDelay;
   final boolean mayBeRepeated;
@@ -94,6 +96,7 @@ final class Holding {
     this.token = grant.token();
     this.epoch = grant.epoch();
     this.leaseId = grant.leaseId();
+    this.scheduledAt = grant.scheduledAt();
     this.session = session;
     this.clock = clock;
     this.facts = first;

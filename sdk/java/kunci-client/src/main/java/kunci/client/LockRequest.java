@@ -3,6 +3,7 @@ package kunci.client;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.ZoneId;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Objects;
@@ -143,23 +144,72 @@ public final class LockRequest {
   }
 
   /**
-   * Makes this a job that is to succeed once in each period, for {@link #runOnce(LockedTask)}. The
-   * other ways to acquire refuse such a request.
+   * Makes this a job that is to succeed once for each time of a calendar, for {@link
+   * #runOnce(LockedTask)}. The other ways to acquire refuse such a request. It starts nothing by
+   * itself: a call stands for the latest time that has come, or for one that is about to come.
+   * {@link HeldLock#scheduledAt} tells a run which time that is.
    *
-   * @param period the time between two scheduled runs, whatever kind of timer starts them: 1 s to
-   *     the policy's {@code closeMsMax} (35 days on a new cluster)
+   * @param expression the five fields of a crontab, such as {@code 0 5 * * *}, or six with seconds
+   *     in front, as in Spring. If both day fields are restricted, a day must match either, as in
+   *     cron. Spring requires both, which is written with a plus: {@code 0 0 5 1-7 * +MON}
    */
-  public LockRequest every(Duration period) {
-    Objects.requireNonNull(period, "period");
-    return with(new JobChoices(period, job.attempts(), job.failsIfBusy()));
+  public LockRequest cron(String expression) {
+    return with(job.withCron(Objects.requireNonNull(expression, "expression")));
   }
 
   /**
-   * Sets how many runs a job may have in each period of {@link #every}: 1 to 1,000. The default is
+   * Sets the time zone of {@link #cron} by its IANA name, such as {@code Europe/Berlin}. The
+   * default is {@link ZoneId#systemDefault}.
+   */
+  public LockRequest tz(String zone) {
+    return with(job.withTz(Objects.requireNonNull(zone, "zone")));
+  }
+
+  /**
+   * Does the same as {@link #tz(String)}.
+   *
+   * @throws KunciException {@link ErrorKind#INVALID} for a fixed offset without an IANA name, such
+   *     as {@code GMT+02:00}
+   */
+  public LockRequest tz(ZoneId zone) {
+    return tz(JobSchedule.Calendar.nameOf(Objects.requireNonNull(zone, "zone")));
+  }
+
+  /**
+   * Makes this a job that is to succeed once in each period, for {@link #runOnce(LockedTask)}. The
+   * other ways to acquire refuse such a request. It is for interval timers: if the starts follow a
+   * calendar, use {@link #cron}.
+   *
+   * @param period the time between two scheduled runs: 1 s to the policy's {@code closeMsMax} (35
+   *     days on a new cluster)
+   */
+  public LockRequest every(Duration period) {
+    return with(job.withEvery(Objects.requireNonNull(period, "period")));
+  }
+
+  /**
+   * Sets how many runs a job may have for each scheduled time or period: 1 to 1,000. The default is
    * 3. Choose 1 for work that must not be repeated even after a crash.
    */
   public LockRequest attempts(int count) {
-    return with(new JobChoices(job.every(), count, job.failsIfBusy()));
+    return with(job.withAttempts(count));
+  }
+
+  /**
+   * Sets the pause between a failed run of a job and the next attempt, which may be zero. By
+   * default it is 10 s after the first failure and a minute after each further one, or a tenth of
+   * the time between two scheduled runs if that is shorter.
+   */
+  public LockRequest retryAfter(Duration pause) {
+    return with(job.withRetryAfter(Objects.requireNonNull(pause, "pause")));
+  }
+
+  /**
+   * Lets {@link #runOnce(LockedTask)} run the job even if it is done or has used its attempts. The
+   * call waits for a current run, and leaves the job's schedule alone.
+   */
+  public LockRequest again() {
+    return with(job.again());
   }
 
   /**
@@ -167,7 +217,7 @@ public final class LockRequest {
    * free, the call at once throws an error that {@linkplain KunciException#isBusy is busy}.
    */
   public LockRequest failIfBusy() {
-    return with(new JobChoices(job.every(), job.attempts(), /* failsIfBusy= */ true));
+    return with(job.failIfBusy());
   }
 
   /**
@@ -250,9 +300,10 @@ public final class LockRequest {
   }
 
   /**
-   * Runs a job as {@link #run} does, unless it is done in this period of {@link #every}. While
-   * another process runs the job, this call stands by: it skips the job when that run succeeds, and
-   * takes over when it fails or dies. It gives up when the period or {@link #waitUpTo} is over.
+   * Runs a job as {@link #run} does, unless it is done for this time of {@link #cron} or this
+   * period of {@link #every}. While another process runs the job, this call stands by: it skips the
+   * job when that run succeeds, and takes over {@linkplain #retryAfter after a pause} when it fails
+   * or dies. It gives up when the next run is due, or {@link #waitUpTo} is over.
    *
    * <p>The job succeeds by returning, so it must wait for all work that it starts, and must not
    * call {@code System.exit}. The client repeats the report of a success until a server answers or
@@ -260,13 +311,14 @@ public final class LockRequest {
    * job is done only if that commits, and a report that fails is logged.
    *
    * @return true if this call ran the job, and false if the job was done
-   * @throws E the job's own error
+   * @throws E the job's own error. The job's record gets its class, but not its message
    * @throws LockLostException when the lock was lost before the job ended
    * @throws KunciException that {@linkplain KunciException#isBusy is busy} when the wait is over,
    *     an operator has closed the resource, the attempts are used up, or as {@link #failIfBusy}
    *     says; {@link ErrorKind#UNRECORDED} when the job has succeeded but may run again; {@link
-   *     ErrorKind#INVALID} without a period, with one beyond the policy, or with a shared lock or
-   *     permits; and when no server is available
+   *     ErrorKind#OTHER_SCHEDULE} when it has just succeeded by another schedule; {@link
+   *     ErrorKind#INVALID} without exactly one schedule, with a bad expression or zone, a time
+   *     beyond the policy, a shared lock or permits; and when no server is available
    * @throws InterruptedException when somebody else interrupted the wait or the job
    */
   public <E extends Exception> boolean runOnce(LockedTask<E> job) throws E, InterruptedException {
@@ -274,8 +326,8 @@ public final class LockRequest {
   }
 
   /**
-   * Does the same as {@link #runOnce(LockedTask)} for a job without a period. Its attempts have no
-   * bound, and a standby gives up after twice {@code atLeast} or an hour, whichever is longer.
+   * Does the same as {@link #runOnce(LockedTask)} for a job without a calendar or period. A standby
+   * gives up after twice {@code atLeast} or an hour, whichever is longer.
    *
    * @param atLeast after a success, the job stays done until this long after that run began: 1 ms
    *     to the policy's {@code closeMsMax} (35 days on a new cluster)
@@ -305,14 +357,19 @@ public final class LockRequest {
   private <E extends Exception> boolean runJob(Duration atLeast, LockedTask<E> body)
       throws E, InterruptedException {
     Objects.requireNonNull(body, "job");
-    Optional<HeldLock> run =
-        with(choices.withClaim(job.check(atLeast, choices.claim()))).awaitRun();
+    Claim.Start start = job.check(atLeast, choices.claim());
+    Optional<HeldLock> run = with(choices.withClaim(start)).awaitRun(start);
     if (run.isPresent()) {
       new Scope(run.get())
           .<E>run(
               lock -> {
                 ExitWarning.watch(lock);
-                body.run(lock);
+                try {
+                  body.run(lock);
+                } catch (Exception | Error e) {
+                  lock.jobFailure = e.getClass();
+                  throw e;
+                }
                 lock.releaseAsDone();
               });
     }
@@ -320,10 +377,10 @@ public final class LockRequest {
   }
 
   /** Sends the start of a job, and returns nothing if the job is done. */
-  private Optional<HeldLock> awaitRun() throws InterruptedException {
+  private Optional<HeldLock> awaitRun(Claim.Start start) throws InterruptedException {
     Futures.checkInterrupt();
     String name = firstResource();
-    if (TransactionEnd.isDone(core, name)) {
+    if (TransactionEnd.isDone(core, name, start)) {
       return Optional.empty();
     }
     try {

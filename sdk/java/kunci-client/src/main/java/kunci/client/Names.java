@@ -76,6 +76,15 @@ final class Names {
     return checkText("the prefix", text, 256);
   }
 
+  /** A server reads any white space between two fields as one space, so only one is sent. */
+  static String cron(String text) {
+    return check("cron", text.strip().replaceAll("\\s+", " "), 256);
+  }
+
+  static String zone(String text) {
+    return check("tz", text, 64);
+  }
+
   static String freshRequestId() {
     byte[] bits = new byte[16];
     RANDOM.nextBytes(bits);

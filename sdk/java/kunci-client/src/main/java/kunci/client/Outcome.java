@@ -35,6 +35,7 @@ sealed interface Outcome {
             "closed",
             "done",
             "attempts_used",
+            "other_schedule",
             "waiters_ahead",
             "other_mode",
             "request_id_reused",

@@ -56,6 +56,11 @@ final class Releases {
             done.complete(null);
             return;
           }
+          if (request.closing().cause() != null && refusesClose(request, decided.answer())) {
+            // A node of an older version knows no cause.
+            send(cell, request.withoutClose(), done);
+            return;
+          }
           KunciException error = Errors.ofHolder(request.resource(), decided.answer());
           if (refusesClose(request, decided.answer())) {
             release(cell, request.withoutClose())

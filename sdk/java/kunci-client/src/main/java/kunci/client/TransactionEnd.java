@@ -54,10 +54,11 @@ final class TransactionEnd implements SpringTransactions.Listener {
     return !keptOn(core, resources).isEmpty();
   }
 
-  /** Whether this job has succeeded in this thread's transaction, and is done if that commits. */
-  static boolean isDone(Core core, String job) {
+  /** Whether a success in this thread's transaction makes the job done for this start. */
+  static boolean isDone(Core core, String job, Claim.Start start) {
     return keptOn(core, List.of(job)).stream()
-        .anyMatch(end -> end.lock.resource().equals(job) && end.reportsSuccess());
+        .filter(end -> end.lock.resource().equals(job))
+        .anyMatch(end -> end.reportsSuccess() && start.isSkippedAfter(end.claim));
   }
 
   /**
@@ -195,10 +196,9 @@ final class TransactionEnd implements SpringTransactions.Listener {
     }
   }
 
-  /** A job with a period runs again only under a new grant, because the server counts attempts. */
   private boolean covers(Claim wanted) {
-    if (wanted instanceof Claim.Start) {
-      return wanted instanceof Claim.AtLeast && claim.equals(wanted);
+    if (wanted instanceof Claim.Start start) {
+      return start.mayReuseGrant() && claim.equals(start);
     }
     return claim.equals(wanted) || claim.isExclusive();
   }

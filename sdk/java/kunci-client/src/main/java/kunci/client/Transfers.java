@@ -98,6 +98,7 @@ final class Transfers {
         0,
         false,
         Optional.empty(),
-        List.of());
+        List.of(),
+        Optional.empty());
   }
 }

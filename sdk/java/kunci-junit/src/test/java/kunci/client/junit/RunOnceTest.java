@@ -9,10 +9,14 @@ import static org.junit.jupiter.api.Assertions.fail;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.time.OffsetDateTime;
+import java.time.OffsetTime;
+import java.time.ZoneId;
 import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.logging.Logger;
 import kunci.client.ErrorKind;
 import kunci.client.HeldLock;
@@ -22,6 +26,9 @@ import kunci.client.LockedTask;
 import kunci.client.NextHolder;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.opentest4j.AssertionFailedError;
 
 /** What only this library does with a job. The conformance scenarios have the rest. */
 class RunOnceTest extends WithServer {
@@ -49,9 +56,15 @@ class RunOnceTest extends WithServer {
   @Test
   void optionsThatDoNotMakeOneScheduleAreRefusedWithWhatToWrite() {
     LockRequest job = request.every(HOUR);
-    assertInvalid("write every(period).runOnce(job)", () -> request.runOnce(MUST_NOT_RUN));
-    assertInvalid("without atLeast", () -> job.runOnce(HOUR, MUST_NOT_RUN));
-    assertInvalid("every(period).attempts", () -> request.attempts(2).runOnce(HOUR, MUST_NOT_RUN));
+    LockRequest daily = request.cron("@daily");
+    assertInvalid("write cron(expression).runOnce(job)", () -> request.runOnce(MUST_NOT_RUN));
+    assertInvalid("write every(period).runOnce(job)", () -> job.runOnce(HOUR, MUST_NOT_RUN));
+    assertInvalid("write cron(expression)", () -> daily.every(HOUR).runOnce(MUST_NOT_RUN));
+    assertInvalid("add cron", () -> job.tz("UTC").runOnce(MUST_NOT_RUN));
+    assertInvalid("tz(\"Europe/Berlin\")", () -> daily.tz(ZoneId.of("GMT+02:00")));
+    assertInvalid("1 to 256", () -> request.cron("1,".repeat(5_000)).runOnce(MUST_NOT_RUN));
+    assertInvalid("1 to 64", () -> daily.tz("x".repeat(5_000)).runOnce(MUST_NOT_RUN));
+    assertInvalid("retryAfter is", () -> daily.retryAfter(HOUR.negated()).runOnce(MUST_NOT_RUN));
     assertInvalid("expected 1 to 1000", () -> job.attempts(1_001).runOnce(MUST_NOT_RUN));
     assertInvalid("atLeast is 0 ms", () -> request.runOnce(Duration.ofNanos(5), MUST_NOT_RUN));
     assertInvalid("negative", () -> request.every(HOUR.negated()).runOnce(MUST_NOT_RUN));
@@ -61,7 +74,33 @@ class RunOnceTest extends WithServer {
   @Test
   void aPlainLockRefusesTheOptionsOfAJob() {
     assertInvalid("call runOnce", () -> request.every(HOUR).run(MUST_NOT_RUN));
-    assertInvalid("call runOnce", () -> request.attempts(1).tryAcquire());
+    for (LockRequest job :
+        List.of(
+            request.cron("@daily"),
+            request.tz("UTC"),
+            request.attempts(1),
+            request.retryAfter(HOUR),
+            request.again())) {
+      assertInvalid("call runOnce", job::tryAcquire);
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({"Asia/Kolkata, +05:30", "Etc/GMT-2, +02:00", "Z, Z", "GMT+00:00, Z"})
+  void theScheduledTimeHasTheOffsetOfItsZone(ZoneId zone, String offset) throws Exception {
+    var scheduled = new AtomicReference<OffsetDateTime>();
+    request
+        .cron("0 30 5 ? * MON-FRI")
+        .tz(zone)
+        .runOnce(lock -> scheduled.set(lock.scheduledAt().orElseThrow()));
+    assertEquals(OffsetTime.parse("05:30" + offset), scheduled.get().toOffsetTime());
+  }
+
+  @Test
+  void anErrorIsTheCauseOfAFailedRunToo() {
+    assertThrows(AssertionFailedError.class, () -> request.runOnce(HOUR, MUST_NOT_RUN));
+    String release = sent(Operation.RELEASE).get(0).request();
+    assertTrue(release.contains(" cause=org.opentest4j.AssertionFailedError "), release);
   }
 
   @Test
@@ -99,6 +138,7 @@ class RunOnceTest extends WithServer {
   void aJobThatReleasesItsOwnLockIsNotRecorded() throws Exception {
     var error = assertThrows(KunciException.class, () -> request.runOnce(HOUR, HeldLock::close));
     assertEquals(ErrorKind.UNRECORDED, error.kind());
+    kunci.advance(Duration.ofMinutes(1));
     assertTrue(request.runOnce(HOUR, lock -> lock.releaseAndStayClosed(HOUR)));
     assertFalse(runs());
   }
