@@ -33,7 +33,7 @@ const signals = new Map<string, AbortSignal>();
 const backgrounds = new Map<string, Background>();
 const leading = new Map<string, HeldLock>();
 const concluding = new Set<string>();
-const ownError = new Error("the body's own error");
+const ownError = new (class OwnError extends Error {})("private");
 const hookCalls = { acquired: 0, failed: 0, released: 0, lost: 0 };
 let client: Client;
 let events: AsyncIterator<LockEvent>;
@@ -223,27 +223,37 @@ function stop(key: string): Promise<string> {
 
 async function work(command: Command, signal: AbortSignal): Promise<string> {
   const leapMs = command.numberIf("leaps");
-  const [everyMs, attempts, atLeastMs] = ["every", "attempts", "once"].map((name) => command.numberIf(name));
-  const isJob = (everyMs ?? attempts ?? atLeastMs) !== undefined;
+  const schedule = {
+    cron: command.textIf("cron"),
+    tz: command.textIf("tz"),
+    everyMs: command.numberIf("every"),
+    atLeastMs: command.numberIf("once"),
+    attempts: command.numberIf("attempts"),
+    retryAfterMs: command.numberIf("retry_after"),
+    again: command.flagIf("again"),
+  };
+  const isJob = Object.values(schedule).some((value) => value !== undefined);
   let hasEntered = false;
+  let scheduled = "";
   const body = async (lock: HeldLock) => {
     hasEntered = true;
+    if (lock.scheduledAt) scheduled = ` scheduled_at=${lock.scheduledAt}`;
     await sleep(command.number("time"), undefined, { signal: lock.signal });
     if (leapMs !== undefined) clock.leap(leapMs);
     if (command.textIf("fails") === "true") throw ownError;
-    return "finished";
+    return `finished${scheduled}`;
   };
   try {
     if (!isJob) return await client.with(command.key, { ...optionsOf(command), signal }, body);
     const { ttlMs, shared, permits } = optionsOf(command);
     // The types of a job's options have no mode, but a program in JavaScript can pass one.
     const mode = { ...(shared && { shared }), ...(permits && { permits }) };
-    const options = { ...mode, ttlMs, everyMs, attempts, atLeastMs, failIfBusy: command.flagIf("fail_if_busy") };
+    const options = { ...mode, ...schedule, ttlMs, failIfBusy: command.flagIf("fail_if_busy") };
     const result = await lockedJob(command.key, { ...options, client, signal }, body)();
     return result.ran ? result.value : "skipped";
   } catch (error) {
     if (!hasEntered) return `not_entered kind=${describe(error)}`;
-    if (error === ownError) return "own_error";
+    if (error === ownError) return `own_error${scheduled}`;
     if (error instanceof LockLostError) return "stopped";
     if (error instanceof KunciError && error.kind === "unrecorded") return "unrecorded";
     throw error;

@@ -1,4 +1,4 @@
-// A job that every instance of a service schedules with node-cron, and that succeeds once a day.
+// A job that every instance of a service schedules with node-cron, and that succeeds once for each scheduled time.
 //
 //   node cron-job.js [SCHEDULE]
 
@@ -10,10 +10,11 @@ function onAcquire(resource: string, _waitedMs: number, error: unknown): void {
   console.log(`${resource} is done until ${new Date(Date.now() + (error.retryAfterMs ?? 0)).toISOString()}`);
 }
 
+const schedule = process.argv[2] ?? "0 3 * * *";
 const client = await Client.connect({ hooks: { onAcquire } });
-const report = lockedJob("nightly-report", { client, everyMs: 86_400_000 }, async (lock) => {
-  console.log(`reporting under token ${lock.token}`);
+const report = lockedJob("nightly-report", { client, cron: schedule }, async (lock) => {
+  console.log(`reporting for ${lock.scheduledAt} under token ${lock.token}`);
 });
 
-const task = cron.schedule(process.argv[2] ?? "0 3 * * *", report);
+const task = cron.schedule(schedule, report);
 task.on("execution:finished", ({ execution }) => console.log(execution?.result.ran ? "finished" : "skipped"));

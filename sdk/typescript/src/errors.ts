@@ -11,6 +11,8 @@ import type { Loss } from "./lease/state.js";
  *   in place of these.
  * - `done`: a job is done. Only {@link Hooks.onAcquire} gets this error, because {@link lockedJob} skips such a job.
  * - `attempts_used`: all attempts of a job's period have failed.
+ * - `other_schedule`: a job has just succeeded by another schedule. Two jobs share a name, or the schedule is being
+ *   changed.
  * - `unrecorded`: a job has succeeded, but the cluster may not know that, so the job may run again.
  * - `timed_out`: the wait was over before the resource was free.
  * - `cancelled`: the request, or an earlier one with its id, was cancelled.
@@ -32,6 +34,7 @@ export type ErrorKind =
   | "waiters_ahead"
   | "done"
   | "attempts_used"
+  | "other_schedule"
   | "unrecorded"
   | "timed_out"
   | "cancelled"

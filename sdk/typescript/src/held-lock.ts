@@ -82,6 +82,15 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
+   * The time of {@link JobOptions.cron} that this run stands for, in RFC 3339 with the offset of the calendar's zone,
+   * such as `2027-03-01T00:30:00+01:00`. So its first ten characters are the date of a report, and `new Date()` reads
+   * it. Every attempt gets the same time, so it serves as an idempotency key. Other locks, and adopted ones, have none.
+   */
+  get scheduledAt(): string | undefined {
+    return this.#holding.names.scheduledAt;
+  }
+
+  /**
    * How many requests waited at the last renewal, in the longest of the lock's queues. It is 0 before the first
    * renewal, and in a session until the hold limit is near.
    */

@@ -110,20 +110,20 @@ export class Holding {
     if (!this.signal.aborted) this.#controller?.abort(reason);
   }
 
-  release(closeMs = 0): Promise<void> {
+  release(closeMs = 0, cause?: string): Promise<void> {
     const { loss } = this.read();
     if (this.#release) return this.#release;
     if (!loss) {
       this.#isEndedInTime = true;
       this.#isLeftOpen = closeMs === 0;
-      this.#release = this.#reportingLoss(this.#context.engine.release(this.names, closeMs));
+      this.#release = this.#reportingLoss(this.#context.engine.release(this.names, closeMs, cause));
       this.#end("released");
       return this.#release;
     }
     // After the client's own deadline the server may still count the lease, and after a forced end it waits for the
     // holder. A release spares others the wait. A keep reveals a forced lease only as unknown.
     if (!isEnding(loss) || loss === "forced" || loss === "unknown") {
-      void this.#context.engine.release(this.names, closeMs);
+      void this.#context.engine.release(this.names, closeMs, cause);
     }
     const certainty = isEnding(loss) ? "not_applied" : "unknown";
     this.#release = Promise.reject(new LockLostError(this.names.resource, loss, certainty));
@@ -155,12 +155,13 @@ export class Holding {
 
   /**
    * Releases at the end of a scope, where an error would hide the program's own. Returns a loss that the
-   * release has met, unless the program has ended the lock itself and so has that result.
+   * release has met, unless the program has ended the lock itself and so has that result. `cause` says why a
+   * job's run has failed.
    */
-  async leave(): Promise<LockLostError | undefined> {
+  async leave(cause?: string): Promise<LockLostError | undefined> {
     const isFirst = this.#release === undefined && !this.#isEndedInTime;
     try {
-      await this.release();
+      await this.release(0, cause);
     } catch (error) {
       if (!isFirst) return undefined;
       if (error instanceof LockLostError) return error;

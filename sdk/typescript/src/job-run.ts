@@ -1,4 +1,4 @@
-// One run of a job. It reports the run's success to the cluster, also if the job ends the process with the code 0.
+// One run of a job. It reports the run's end to the cluster. An exit of the job with the code 0 is a success.
 
 import type { DoneRelease } from "./engine/engine.js";
 import { type LockLostError, unrecorded } from "./errors.js";
@@ -8,6 +8,7 @@ import { JobContext } from "./job-context.js";
 import { runUnder } from "./scope.js";
 
 const RELEASED_BY_JOB = "the job has released its lock itself, which counts as a failure; leave that to lockedJob";
+const CAUSE_LENGTH_MAX = 256;
 
 export class JobRun {
   /** The runs whose end isn't reported yet. */
@@ -28,7 +29,9 @@ export class JobRun {
     JobRun.#running.add(this);
     const body = (lock: HeldLock) => JobRun.#context.within(this, () => job(lock));
     try {
-      return await runUnder(this.#holding, signal, body, () => this.#recordSuccess());
+      return await runUnder(this.#holding, signal, body, (result) =>
+        result.status === "fulfilled" ? this.#recordSuccess() : this.#holding.leave(typeOf(result.reason)),
+      );
     } finally {
       JobRun.#running.delete(this);
       if (JobRun.#running.size === 0) {
@@ -87,6 +90,14 @@ export class JobRun {
     const { resource } = this.#holding.names;
     warnAtExit(`the process exits during the job ${resource}, so the job isn't recorded as done, and may run again`);
   }
+}
+
+/** Names the type of what a job has thrown. The message may have secrets, and others can read the job's record. */
+function typeOf(thrown: unknown): string {
+  // Many classes of errors set no name, and a `DOMException` has its type only there.
+  const hasName = thrown instanceof Error && thrown.name !== "Error";
+  const name: unknown = hasName ? thrown.name : thrown?.constructor?.name;
+  return name && typeof name === "string" ? name.slice(0, CAUSE_LENGTH_MAX) : typeof thrown;
 }
 
 /** `process.emitWarning` would wait for the next tick, which never comes. */

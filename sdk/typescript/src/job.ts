@@ -1,4 +1,4 @@
-// Wraps a scheduled job, so that it succeeds once in each period, however many processes start it.
+// Wraps a scheduled job, so that it succeeds once for each time or period, however many processes start it.
 
 import { Client } from "./client.js";
 import type { Core } from "./core.js";
@@ -8,28 +8,42 @@ import type { HeldLock } from "./held-lock.js";
 import type { Holding } from "./holding.js";
 import { JobRun } from "./job-run.js";
 import { type Abortable, checkFlag, checkObject, LEASE_NAMES, type LeaseOptions, specOf } from "./options.js";
+import { scheduleOf } from "./schedule.js";
 import { refuseGenerator } from "./unfinished.js";
-import { checkMs } from "./validate.js";
-import type { JobSchedule } from "./wire/request.js";
 
-/** The options of {@link lockedJob}. Exactly one of {@link everyMs} and {@link atLeastMs} is required. */
+/** The options of {@link lockedJob}. Exactly one of {@link cron}, {@link everyMs} and {@link atLeastMs} is required. */
 export interface JobOptions extends LeaseOptions, Abortable {
   /**
-   * The job's period in milliseconds, such as `86_400_000` for a daily job. The job succeeds once in each period, with
-   * any kind of timer. It is from 1,000 to the policy's `closeMsMax` (35 days in a new cluster). Otherwise a call is
-   * `invalid`, and the job doesn't run.
+   * The job's calendar: a crontab's expression, such as `"0 5 * * *"`. A sixth field in front gives seconds. The job
+   * succeeds once for each of its times, which a run finds in {@link HeldLock.scheduledAt}. Only the cluster evaluates
+   * the expression. With a bad one, a call is `invalid`, and the job doesn't run.
+   */
+  readonly cron?: string | undefined;
+  /** The time zone of {@link cron}, such as `"Europe/Berlin"`. The default is that of this process. */
+  readonly tz?: string | undefined;
+  /**
+   * The job's period in milliseconds, for a timer such as `setInterval`. The job succeeds once in each period. It is
+   * from 1,000 to the policy's `closeMsMax` (35 days in a new cluster). Otherwise a call is `invalid`, and the job
+   * doesn't run. If the calls follow a calendar, set {@link cron} instead.
    */
   readonly everyMs?: number | undefined;
   /**
-   * How many runs may begin in each period of {@link everyMs}: 1 to 1,000. The default is 3. Choose 1 for work that must
+   * For a job without a calendar or a period: it stays done until this many milliseconds after the grant of a
+   * successful run. It is from 1 to the policy's `closeMsMax`.
+   */
+  readonly atLeastMs?: number | undefined;
+  /**
+   * How many runs may begin for each scheduled time or period: 1 to 1,000. The default is 3. Choose 1 for work that must
    * not be repeated even after a crash.
    */
   readonly attempts?: number | undefined;
   /**
-   * For a job without a period: it stays done until this many milliseconds after the grant of a successful run, and its
-   * attempts have no bound. It is from 1 to the policy's `closeMsMax`.
+   * The pause after a failed run in milliseconds, which may be 0. By default it is 10 s after the first failure of a
+   * period and a minute after each further one, or a tenth of the period if that is less.
    */
-  readonly atLeastMs?: number | undefined;
+  readonly retryAfterMs?: number | undefined;
+  /** Runs the job even if it is done or has used its attempts, and leaves its schedule alone. The default is `false`. */
+  readonly again?: boolean | undefined;
   /**
    * Doesn't stand by. If the job is neither done nor free to run, the call rejects at once with an error whose
    * {@link KunciError.isBusy} is true. Use it where a queue retries failed jobs. The default is `false`.
@@ -53,15 +67,20 @@ export type JobResult<T> =
     };
 
 const JOB_NAMES: Record<keyof JobOptions, true> = {
+  cron: true,
+  tz: true,
   everyMs: true,
-  attempts: true,
   atLeastMs: true,
+  attempts: true,
+  retryAfterMs: true,
+  again: true,
   failIfBusy: true,
   ...LEASE_NAMES,
   client: true,
   signal: true,
 };
-const ATTEMPTS_MAX = 1_000;
+/** Taken literally, a name such as `report/{customer}` would make one job of all customers. */
+const PLACEHOLDER = /\{[\p{ID_Continue}$.[\] ]*\}/u;
 
 /** The end of a standby's wait. Unlike the end of any other wait, it means that the job is busy. */
 class StandbyError extends KunciError {
@@ -73,19 +92,24 @@ class StandbyError extends KunciError {
 let sharedClient: Promise<Client> | undefined;
 
 /**
- * Returns a function that runs `job` under the lock, or skips it if it is done, as `kunci exec --every` does. While
+ * Returns a function that runs `job` under the lock, or skips it if it is done, as `kunci exec --cron` does. While
  * another process runs the job, the function waits as a standby, and takes over if that run fails or dies. `job` gets
  * the lock, and then the function's own arguments.
+ *
+ * `resource` is the job's name. If the arguments make different jobs, pass a function that gets them and returns the
+ * name. A string with a placeholder, such as `report/{customer}`, is refused.
  *
  * A job that returns is done, so one that stops early at `lock.signal` has to throw. A job that calls `process.exit(0)`
  * is done too, except with `renewOn: "loop"`. Any other exit during a run causes a warning, and the lease expires.
  *
  * The function rejects with:
  *
- * - the job's own error, after which a standby takes over at once;
+ * - the job's own error, whose type goes into the job's record; a standby takes over after
+ *   {@link JobOptions.retryAfterMs};
  * - a {@link LockLostError}, if the lock was lost while the job ran;
  * - an error whose {@link KunciError.isBusy} is true, if an operator has closed the resource, all attempts of the period
  *   have failed, or the period has ended during the wait;
+ * - an error of the kind `other_schedule`, if the job has just succeeded by another schedule;
  * - an error of the kind `unrecorded`, if the job has succeeded, but no server confirmed that before the lease ended;
  * - any other error of the acquire. An unreachable cluster is an error, never a skip.
  *
@@ -93,14 +117,14 @@ let sharedClient: Promise<Client> | undefined;
  *
  * @example
  * ```ts
- * const report = lockedJob("nightly-report", { everyMs: 86_400_000 }, sendReport);
+ * const report = lockedJob("nightly-report", { cron: "0 3 * * *" }, sendReport);
  * cron.schedule("0 3 * * *", report);
  * ```
  *
  * @throws {@link KunciError} of the kind `invalid` for a malformed argument.
  */
 export function lockedJob<T, Arguments extends unknown[]>(
-  resource: string,
+  resource: string | ((...values: Arguments) => string),
   options: JobOptions,
   job: (lock: HeldLock, ...values: Arguments) => T | PromiseLike<T>,
 ): (...values: Arguments) => Promise<JobResult<T>> {
@@ -109,47 +133,31 @@ export function lockedJob<T, Arguments extends unknown[]>(
   if (["shared", "permits"].some((name) => name in Object(options))) {
     throw invalid("a job runs in one process at a time: leave out shared and permits");
   }
+  if (typeof resource === "string" && PLACEHOLDER.test(resource)) {
+    const example = "(customer) => 'report/' + customer";
+    throw invalid(
+      `the job's name ${resource} has a placeholder: pass a function that returns the name, such as ${example}`,
+    );
+  }
   checkObject("the job", options, JOB_NAMES);
-  const { everyMs, attempts, atLeastMs, failIfBusy, client, signal, ...lease } = options;
+  const { cron, tz, everyMs, atLeastMs, attempts, retryAfterMs, again, failIfBusy, client, signal, ...lease } = options;
   if (client !== undefined && !(client instanceof Client)) {
     throw invalid("client is no Client: expected the result of `await Client.connect()`");
   }
-  const spec: LockSpec = {
-    ...specOf(resource, lease, ""),
-    job: scheduleOf({ everyMs, attempts, atLeastMs }),
+  const specFor = (name: string): LockSpec => ({
+    ...specOf(name, lease, ""),
+    job: scheduleOf({ cron, tz, everyMs, atLeastMs, attempts, retryAfterMs, again }),
     wait: checkFlag("failIfBusy", failIfBusy) ? "try" : Infinity,
-  };
+  });
+  // A malformed option is refused now, and not when the job is due.
+  specFor(typeof resource === "function" ? "any" : resource);
   return async (...values) => {
+    const spec = specFor(typeof resource === "function" ? resource(...values) : resource);
     const core = Client.coreOf(client ?? (await connectShared()));
     const holding = await start(core, { ...spec, owner: lease.owner ?? core.owner }, signal);
     if (!holding) return { ran: false };
     return { ran: true, value: await new JobRun(holding).run(signal, (lock) => job(lock, ...values)) };
   };
-}
-
-function scheduleOf({ everyMs, attempts, atLeastMs }: JobOptions): JobSchedule {
-  if (everyMs === undefined) {
-    if (attempts !== undefined)
-      throw invalid("attempts are counted in each period: set everyMs, or leave out attempts");
-    if (atLeastMs !== undefined) return { atLeastMs: checkJobMs("atLeastMs", atLeastMs) };
-    throw invalid(
-      "the job has neither everyMs nor atLeastMs, so each process would run it: " +
-        "set its period, such as { everyMs: 86_400_000 } for a daily job",
-    );
-  }
-  if (atLeastMs !== undefined) throw invalid("both everyMs and atLeastMs are set: keep only everyMs, the job's period");
-  if (attempts !== undefined && !(Number.isInteger(attempts) && attempts >= 1 && attempts <= ATTEMPTS_MAX)) {
-    const found = typeof attempts === "number" ? attempts : `of type ${typeof attempts}`;
-    throw invalid(`attempts is ${found}: expected a whole number from 1 to ${ATTEMPTS_MAX}`);
-  }
-  return { everyMs: checkJobMs("everyMs", everyMs), attempts };
-}
-
-function checkJobMs(option: string, ms: number): number {
-  if (typeof ms !== "number" || !(ms < 1)) return checkMs(option, ms);
-  throw invalid(
-    `${option} is ${ms}, so the job would never stay done: expected milliseconds, such as 86_400_000 for a day`,
-  );
 }
 
 /** Returns `null` if the job is done. */

@@ -10,8 +10,8 @@ import { refuseGenerator, warnIfLazy } from "./unfinished.js";
 
 type Body<T> = (lock: HeldLock) => T | PromiseLike<T>;
 
-/** Takes the place of {@link Holding.leave} after a body that has returned while its lock wasn't lost. */
-type Leave = () => Promise<LockLostError | undefined>;
+/** Takes the place of {@link Holding.leave} after a body that has thrown, or has returned while its lock wasn't lost. */
+type Leave = (result: PromiseSettledResult<unknown>) => Promise<LockLostError | undefined>;
 
 /** How a scope has ended. Its lock is released by then. */
 interface ScopeEnd<T> {
@@ -27,9 +27,9 @@ export async function runUnder<T>(
   holding: Holding,
   signal: AbortSignal | undefined,
   body: Body<T>,
-  leaveAfterSuccess?: Leave,
+  leave?: Leave,
 ): Promise<T> {
-  const { result, lost } = await runScope(holding, signal, body, leaveAfterSuccess);
+  const { result, lost } = await runScope(holding, signal, body, leave);
   if (result?.status === "rejected") throw result.reason;
   if (lost || !result) throw lost;
   return result.value;
@@ -40,7 +40,7 @@ export async function runScope<T>(
   holding: Holding,
   signal: AbortSignal | undefined,
   body: Body<T>,
-  leaveAfterSuccess?: Leave,
+  leave?: Leave,
 ): Promise<ScopeEnd<T>> {
   const stopListening = onAbort(signal, (reason) => holding.interrupt(reason));
   const lock = new HeldLock(holding, "scope");
@@ -54,9 +54,7 @@ export async function runScope<T>(
   stopListening();
   const hasFailedCheck = failedChecks.has(lock);
   const lost = lossOf(holding);
-  const late = await (leaveAfterSuccess && result?.status === "fulfilled" && !lost
-    ? leaveAfterSuccess()
-    : holding.leave());
+  const late = await (leave && result && (result.status === "rejected" || !lost) ? leave(result) : holding.leave());
   return { result, lost: lost ?? (late && new LockLostError(late.resource, late.reason, "unknown")), hasFailedCheck };
 }
 

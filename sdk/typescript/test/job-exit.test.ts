@@ -6,7 +6,7 @@ import { lockedJob } from "../src/index.js";
 import { TestServer } from "../src/testing.js";
 import { runNode } from "./support/helpers.js";
 
-const DAILY = { everyMs: 86_400_000, ttlMs: 600_000 };
+const DAILY = { everyMs: 86_400_000, retryAfterMs: 0, ttlMs: 600_000 };
 const INTERRUPTED = /KunciWarning: the process exits during the job r, so the job isn't recorded/;
 const UNRECORDED = /KunciWarning: the job r has succeeded, but that isn't recorded/;
 

@@ -1,18 +1,21 @@
 // When a locked job runs, skips and fails.
 
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, constants, openSync } from "node:fs";
 import { createServer } from "node:net";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type JobOptions, lockedJob } from "../src/index.js";
 import { TestClock, TestServer } from "../src/testing.js";
 import { listen } from "./support/fake-node.js";
-import { ENGINES, setVariables, until, untilQueue } from "./support/helpers.js";
+import { ENGINES, PROJECT, runProgram, setVariables, until, untilQueue } from "./support/helpers.js";
 import { commandLine } from "./support/nodes.js";
 import { relay } from "./support/relay.js";
 
 const DAY_MS = 86_400_000;
-const DAILY = { everyMs: DAY_MS, ttlMs: 600_000 };
+const DAILY = { everyMs: DAY_MS, retryAfterMs: 0, ttlMs: 600_000 };
 const UNRECORDED = { kind: "unrecorded", retry: "never", message: /^the job r has succeeded, .* may run again/ };
 const mustNotRun = () => assert.fail("it ran");
 const fail = () => Promise.reject(new Error("its own"));
@@ -37,6 +40,64 @@ test("a job gets its lock and the call's arguments, and the call says whether it
       [await job("by"), await job("again")],
       [{ ran: true, value: `by ${client.owner}` }, { ran: false }],
     );
+  }
+});
+
+test("a job's name may depend on the call's arguments, and a placeholder is never taken literally", async (t) => {
+  const options = { client: await (await TestServer.forTest(t)).client(), ...DAILY };
+  const nameOf = (customer: string) => `report/${customer}`;
+  const job = lockedJob(nameOf, options, (lock) => lock.resource);
+  assert.deepEqual(
+    [await job("a"), await job("b"), await job("a")],
+    [{ ran: true, value: "report/a" }, { ran: true, value: "report/b" }, { ran: false }],
+  );
+  await assert.rejects(job("\n"), { kind: "invalid" });
+  for (const name of ["report/{customer}", "report/{0}", "report/{}", "report/{{ customer.id }}"]) {
+    assert.throws(() => lockedJob(name, options, mustNotRun), { kind: "invalid", message: /pass a function/ });
+  }
+});
+
+test("the scheduled time has the offset of the calendar's zone", async (t) => {
+  const client = await (await TestServer.forTest(t)).client();
+  const result = await lockedJob("r", { client, cron: "@yearly", tz: "Asia/Tokyo" }, (lock) => lock.scheduledAt)();
+  assert.match(`${result.ran && result.value}`, /^\d{4}-01-01T00:00:00\+09:00$/);
+});
+
+test("an empty TZ means UTC, and a zone without a name asks for tz", async (t) => {
+  const server = await TestServer.forTest(t);
+  const source = (zone: string) => `
+    import { lockedJob } from "kunci-client";
+    process.env.TZ = "${zone}";
+    console.log((await lockedJob("r", { cron: "@yearly" }, (lock) => lock.scheduledAt)()).value);`;
+  assert.match(await runProgram(source(""), server), /-01-01T00:00:00Z$/);
+  await assert.rejects(runProgram(source("JST-9"), server), { stderr: /has no name: set tz/ });
+});
+
+test("only a start with a period says that it has a terminal", { skip: process.platform !== "linux" }, async (t) => {
+  const node = await relay(t, await TestServer.forTest(t));
+  const source = `
+    const { lockedJob } = require("kunci-client");
+    lockedJob("a", { everyMs: 60_000 }, () => lockedJob("b", { cron: "@daily" }, () => {})())();`;
+  const terminal = openSync("/dev/ptmx", constants.O_RDWR | constants.O_NOCTTY);
+  t.after(() => closeSync(terminal));
+  const env = { ...process.env, KUNCI_ENDPOINTS: node.endpoint };
+  const child = spawn(process.execPath, ["--eval", source], { cwd: PROJECT, env, stdio: [terminal] });
+  assert.deepEqual(await once(child, "exit"), [0, null]);
+  const starts = node.sent("A").map((line) => `${line.split(" ")[1]} ${line.includes(" terminal=true")}`);
+  assert.deepEqual(new Set(starts), new Set(["a true", "b false"]));
+});
+
+test("the cause of a failure is the type of whatever the job has thrown", async (t) => {
+  const node = await relay(t, await TestServer.forTest(t));
+  const client = await node.client();
+  for (const [cause, thrown] of Object.entries({
+    TimeoutError: new DOMException("private", "TimeoutError"),
+    String: "private",
+    Object: { name: "private" },
+    undefined: undefined,
+  })) {
+    await assert.rejects(lockedJob(cause, { client, ...DAILY }, () => Promise.reject(thrown))());
+    assert.match(`${node.sent(`R ${cause}`)}`, new RegExp(` cause=${cause} `));
   }
 });
 
@@ -180,8 +241,8 @@ test("an unreachable cluster is an error, and the next call connects again", asy
 
 test("a malformed job is refused where it is defined, and not when it is due", () => {
   const cases: [object, RegExp][] = [
-    [{}, /neither everyMs nor atLeastMs.*everyMs: 86_400_000/],
-    [{ failIfBusy: true }, /neither everyMs nor atLeastMs/],
+    [{}, /none of cron, everyMs and atLeastMs.*cron: "0 5/],
+    [{ failIfBusy: true }, /none of cron/],
     [{ ...DAILY, atLeastMs: 1 }, /keep only everyMs/],
     [{ everyMs: 0 }, /^everyMs is 0, .*such as 86_400_000/],
     [{ atLeastMs: 0 }, /^atLeastMs is 0, /],
@@ -189,12 +250,18 @@ test("a malformed job is refused where it is defined, and not when it is due", (
     [{ everyMs: Number.NaN }, /^everyMs is NaN/],
     [{ everyMs: Infinity }, /^everyMs is Infinity/],
     [{ everyMs: "1d" }, /^everyMs is of type string/],
-    [{ attempts: 2 }, /set everyMs/],
-    [{ atLeastMs: 1, attempts: 2 }, /set everyMs/],
+    [{ attempts: 2 }, /none of cron/],
+    [{ ...DAILY, cron: "@daily" }, /keep only cron/],
+    [{ ...DAILY, tz: "UTC" }, /set cron, or leave out tz/],
+    [{ cron: " " }, /^cron has 0 bytes/],
+    [{ cron: 5 }, /^cron is of type number/],
+    [{ cron: "@daily", tz: "" }, /^tz has 0 bytes/],
+    [{ ...DAILY, retryAfterMs: -1 }, /^retryAfterMs is -1/],
+    [{ ...DAILY, again: "false" }, /^again/],
     ...[0, 1.5, 1_001, "3"].map((attempts): [object, RegExp] => [{ ...DAILY, attempts }, /from 1 to 1000/]),
     [{ ...DAILY, shared: true }, /leave out shared and permits/],
     [{ ...DAILY, permits: { count: 1, of: 2 } }, /leave out shared and permits/],
-    [{ every: DAY_MS }, /no option "every": expected everyMs/],
+    [{ every: DAY_MS }, /no option "every": expected cron, tz, everyMs/],
     [{ ...DAILY, ttlMs: 1 }, /TTL|ttlMs/],
     [{ ...DAILY, failIfBusy: "false" }, /^failIfBusy/],
     [{ ...DAILY, client: Promise.resolve() }, /^client/],

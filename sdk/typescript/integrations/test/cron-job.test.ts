@@ -7,8 +7,9 @@ import { startProgram } from "./program.js";
 
 const DONE = "nightly-report is done until ";
 
-test("three processes schedule a job, and it runs once", async (t) => {
+test("three processes schedule a job, and it runs once for each time", async (t) => {
   const server = await TestServer.forTest(t);
+  const began = Date.now();
   const output: string[] = [];
   const count = (lines: string[], word: string) => lines.filter((line) => line.startsWith(word)).length;
   const runThreeTicks = async () => {
@@ -26,7 +27,9 @@ test("three processes schedule a job, and it runs once", async (t) => {
     assert.fail("the process has ended");
   };
   await Promise.all([runThreeTicks(), runThreeTicks(), runThreeTicks()]);
-  assert.equal(count(output, "reporting"), 1);
+  const times = output.flatMap((line) => /^reporting for (\S+)/.exec(line)?.[1] ?? []);
+  assert.ok(times.length > 0 && times.every(Date.parse));
+  assert.deepEqual(times, [...new Set(times)]);
   const doneUntil = output.find((line) => line.startsWith(DONE))?.slice(DONE.length);
-  assert.ok(Date.parse(String(doneUntil)) > Date.now());
+  assert.ok(Date.parse(String(doneUntil)) > began);
 });

@@ -56,9 +56,9 @@ export class Cell {
     this.sessions = new Sessions(settings, this.keeper);
   }
 
-  release(names: LeaseNames, closeMs = 0): Promise<void> {
+  release(names: LeaseNames, closeMs = 0, cause?: string): Promise<void> {
     this.leases.remove(names.key);
-    return this.#background.add(keepAlive(this.#release(releaseOf(names, closeMs))));
+    return this.#background.add(keepAlive(this.#release(releaseOf(names, closeMs, cause))));
   }
 
   /** Without this release the job would run again, so it is repeated for as long as the lease certainly exists. */
@@ -106,6 +106,8 @@ export class Cell {
     const outcome = await this.#retryOrCleanUp(request, request, request.session, deadline);
     if (outcome.type === "released") return;
     const error = failureOf(request.resource, outcome);
+    // A cause is only a note, which an older node doesn't know.
+    if (request.cause && error.kind === "invalid") return this.#release(releaseOf(request));
     // The policy allows no such time. The lease goes on, and nobody renews it.
     if (request.closeMs > 0 && error.kind === "invalid") await this.#release({ ...request, closeMs: 0 });
     else this.#cleanUp(repeatAfter(request, outcome), request.session);

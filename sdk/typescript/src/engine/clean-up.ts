@@ -14,8 +14,8 @@ const TRY_EVERY_MS = 1_000;
 
 export type CleanUp = ReleaseRequest | CancelRequest;
 
-export function releaseOf(lease: Omit<ReleaseRequest, "op" | "closeMs">, closeMs = 0): ReleaseRequest {
-  return { op: "R", resource: lease.resource, leaseId: lease.leaseId, closeMs, session: lease.session };
+export function releaseOf(lease: Omit<ReleaseRequest, "op" | "closeMs">, closeMs = 0, cause?: string): ReleaseRequest {
+  return { op: "R", resource: lease.resource, leaseId: lease.leaseId, closeMs, cause, session: lease.session };
 }
 
 /** Returns once nothing is left of the lease or the waiter, or once the session is over. */
@@ -51,6 +51,6 @@ export async function cleanUp(request: CleanUp, session: Session, links: Links):
 /** Returns what to send again after a server's decision, or nothing if the lease or the waiter is gone. */
 export function repeatAfter(request: CleanUp, outcome: Outcome): CleanUp | undefined {
   if (outcome.type !== "refused" || endingOf(outcome)) return undefined;
-  const isCloseRefused = request.op === "R" && request.closeMs > 0 && errorOf(outcome).retry === "never";
-  return isCloseRefused ? releaseOf(request) : request;
+  const hasOption = request.op === "R" && (request.closeMs > 0 || request.cause !== undefined);
+  return hasOption && errorOf(outcome).retry === "never" ? releaseOf(request) : request;
 }

@@ -93,7 +93,7 @@ export interface Engine {
   adopt(spec: LockSpec, grant: GrantNames, cancellation: Cancellation): Promise<KeptLease>;
   status(resource: string, cancellation: Cancellation): Promise<Status>;
   /** Stops renewing a lease, and releases it within 5 s. The caller may ignore the promise. */
-  release(names: LeaseNames, closeMs?: number): Promise<void>;
+  release(names: LeaseNames, closeMs?: number, cause?: string): Promise<void>;
   /** Stops renewing the lease of a job's run, and reports its success until the client's clock shows `deadline`. */
   releaseAsDone(names: LeaseNames, deadline: number): DoneRelease;
   /** Stops renewing a lease, and transfers it within 5 s. After a refusal it releases the lease. */

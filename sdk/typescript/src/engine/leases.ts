@@ -67,12 +67,13 @@ export class Leases implements LeaseContext {
 
   #add(spec: LockSpec, grant: GrantNames, start: Term | Session): HeldLease {
     const { owner, timing } = spec;
+    const { ttlMs } = timing;
     const resource = grant.members?.[0] ?? spec.resource;
     const also = grant.members?.slice(1) ?? spec.also;
     const key = this.keeper.newKey();
-    const { leaseId, token, epoch } = grant;
+    const { leaseId, token, epoch, scheduledAt } = grant;
     const session = "proof" in start ? start.proof : undefined;
-    const names = { key, cell: this.#cell, resource, also, owner, leaseId, token, epoch, ttlMs: timing.ttlMs, session };
+    const names = { key, cell: this.#cell, resource, also, owner, leaseId, token, epoch, ttlMs, session, scheduledAt };
     const lease = new HeldLease(this, names, spec, start);
     this.#byKey.set(key, lease);
     this.#byToken.set(token, [...(this.#byToken.get(token) ?? []), lease]);

@@ -48,8 +48,8 @@ export class LoopEngine implements Engine {
     throw outcome.type === "refused" ? errorOf(outcome) : wrongAnswer();
   }
 
-  release(names: LeaseNames, closeMs = 0): Promise<void> {
-    return this.#cellOf(names).release(names, closeMs);
+  release(names: LeaseNames, closeMs = 0, cause?: string): Promise<void> {
+    return this.#cellOf(names).release(names, closeMs, cause);
   }
 
   releaseAsDone(names: LeaseNames, deadline: number): DoneRelease {

@@ -29,7 +29,7 @@ export type Order =
   | readonly ["acquire", PackedSpec]
   | readonly ["adopt", PackedSpec, GrantNames]
   | readonly ["status", resource: string]
-  | readonly ["release", PackedNames, closeMs: number]
+  | readonly ["release", PackedNames, closeMs: number, cause: string | undefined]
   | readonly ["releaseAsDone", PackedNames, deadline: number, result: Int32Array]
   | readonly ["transfer", PackedNames, Recipient];
 
@@ -83,17 +83,17 @@ export function unpackSpec(packed: PackedSpec): Required<LockSpec> {
 
 type PackedNames = Packed<
   LeaseNames,
-  ["key", "cell", "resource", "also", "owner", "leaseId", "token", "epoch", "ttlMs", "session"]
+  ["key", "cell", "resource", "also", "owner", "leaseId", "token", "epoch", "ttlMs", "session", "scheduledAt"]
 >;
 
 export function packNames(names: LeaseNames): PackedNames {
-  const { key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session } = names;
-  return [key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session];
+  const { key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session, scheduledAt } = names;
+  return [key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session, scheduledAt];
 }
 
 export function unpackNames(packed: PackedNames): LeaseNames {
-  const [key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session] = packed;
-  return { key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session };
+  const [key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session, scheduledAt] = packed;
+  return { key, cell, resource, also, owner, leaseId, token, epoch, ttlMs, session, scheduledAt };
 }
 
 /** A message keeps neither the class of an error nor its own fields. */

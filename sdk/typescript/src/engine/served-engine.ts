@@ -89,7 +89,7 @@ export class ServedEngine {
       case "status":
         return engine.status(order[1], cancellation);
       case "release":
-        return engine.release(unpackNames(order[1]), order[2]);
+        return engine.release(unpackNames(order[1]), order[2], order[3]);
       case "releaseAsDone":
         return shareResult(engine.releaseAsDone(unpackNames(order[1]), order[2]).confirmed, order[3]);
       case "transfer":

@@ -114,9 +114,9 @@ export class WorkerEngine implements Engine {
     return status.held ? { ...status, permits: status.permits && { ...status.permits } } : { ...status };
   }
 
-  release(names: LeaseNames, closeMs = 0): Promise<void> {
+  release(names: LeaseNames, closeMs = 0, cause?: string): Promise<void> {
     this.#remove(names.key);
-    return this.#background.add(this.#order(["release", packNames(names), closeMs]));
+    return this.#background.add(this.#order(["release", packNames(names), closeMs, cause]));
   }
 
   releaseAsDone(names: LeaseNames, deadline: number): DoneRelease {

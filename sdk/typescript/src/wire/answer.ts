@@ -14,6 +14,8 @@ export interface GrantNames {
   readonly leaseId: string;
   /** What the lease has got of a pool. */
   readonly members?: readonly string[];
+  /** The time of a calendar that a job's run stands for. */
+  readonly scheduledAt?: string | undefined;
 }
 
 export interface Grant extends GrantNames {
@@ -149,7 +151,9 @@ function grant(fields: Fields): Grant {
   const endAgeMs = fields.numberIf("end_age_ms");
   const inSession = endAgeMs === undefined ? undefined : { lostCount: fields.number("lost"), endAgeMs };
   const isRepeated = fields.flag("repeated");
-  const granted = { type: "granted", token, epoch, leaseId, remainingMs, isRepeated, inSession } as const;
+  const scheduledAt = fields.textIf("scheduled_at");
+  if (scheduledAt !== undefined && Number.isNaN(Date.parse(scheduledAt))) return malformed("scheduled_at");
+  const granted = { type: "granted", token, epoch, leaseId, remainingMs, isRepeated, inSession, scheduledAt } as const;
   const members = fields.list("resources");
   return members.length > 0 ? { ...granted, members } : granted;
 }

@@ -50,6 +50,7 @@ const CODES: readonly (readonly [ErrorKind, string])[] = [
   ["waiters_ahead", "waiters_ahead"],
   ["done", "done"],
   ["attempts_used", "attempts_used"],
+  ["other_schedule", "other_schedule"],
   ["timed_out", "timed_out"],
   ["cancelled", "cancelled"],
   // A refused renewal or release has its reason in place of the code.

@@ -13,10 +13,18 @@ export type Wait = "try" | number;
 /** How a lock is held that isn't exclusive. */
 export type Mode = "shared" | Permits;
 
-/** How long a job stays done after a success. Without `attempts`, the server's default applies. */
-export type JobSchedule =
-  | { readonly everyMs: number; readonly attempts: number | undefined }
-  | { readonly atLeastMs: number };
+/** What makes an acquire the start of a job. It has one of `cron`, `everyMs` and `atLeastMs`. */
+export interface JobSchedule {
+  readonly cron?: string;
+  readonly tz?: string;
+  readonly everyMs?: number;
+  readonly atLeastMs?: number;
+  readonly attempts?: number | undefined;
+  readonly retryAfterMs?: number | undefined;
+  readonly isAgain?: boolean;
+  /** Whether a person may have started the process. */
+  readonly hasTerminal?: boolean;
+}
 
 export interface SessionProof {
   readonly id: string;
@@ -63,6 +71,8 @@ export interface ReleaseRequest extends LeaseProof {
   readonly closeMs: number;
   /** Whether it reports the success of a job's run. */
   readonly isDone?: boolean;
+  /** Why a job's run has failed. */
+  readonly cause?: string | undefined;
   readonly session?: SessionProof | undefined;
 }
 
@@ -146,7 +156,8 @@ function fieldsOf(request: Request): string {
       return `${proofOf(request)}${ttlOf(request.ttlMs)}`;
     case "R": {
       const close = request.closeMs > 0 ? ` close=${seconds(request.closeMs)}` : "";
-      return `${proofOf(request)}${close}${request.isDone ? " done=true" : ""}${sessionOf(request.session)}`;
+      const cause = request.cause ? ` cause=${encode(request.cause)}` : "";
+      return `${proofOf(request)}${close}${request.isDone ? " done=true" : ""}${cause}${sessionOf(request.session)}`;
     }
     case "X": {
       const caller = request.caller === undefined ? "" : ` caller=${encode(request.caller)}`;
@@ -184,8 +195,18 @@ function kindOf({ mode, also, any }: AcquireRequest): string {
 
 function scheduleOf(job: JobSchedule | undefined): string {
   if (!job) return "";
-  if ("atLeastMs" in job) return ` at_least=${seconds(job.atLeastMs)}`;
-  return ` every=${seconds(job.everyMs)}${job.attempts === undefined ? "" : ` attempts=${job.attempts}`}`;
+  return [
+    job.cron && ` cron=${encode(job.cron)}`,
+    job.tz && ` tz=${encode(job.tz)}`,
+    job.everyMs && ` every=${seconds(job.everyMs)}`,
+    job.atLeastMs && ` at_least=${seconds(job.atLeastMs)}`,
+    job.attempts && ` attempts=${job.attempts}`,
+    job.retryAfterMs !== undefined && ` retry_after=${seconds(job.retryAfterMs)}`,
+    job.isAgain && " again=true",
+    job.hasTerminal && " terminal=true",
+  ]
+    .filter(Boolean)
+    .join("");
 }
 
 function proofOf({ resource, leaseId }: LeaseProof): string {
