@@ -219,7 +219,7 @@ func (c *cell) handOut(ctx context.Context, p *plan, reply links.Reply, waitEnds
 	if !reply.IsUsableGrant() {
 		return nil, refused(reply.Answer)
 	}
-	l := c.newLock(p, reply.LeaseID, reply.Token, reply.Epoch).narrowedTo(reply.Members)
+	l := c.grantedLock(p, reply.Answer)
 	grant := renewer.Renewed{SentAt: reply.SentAt, Remaining: reply.Remaining}
 	// After a wait the client doesn't know when the lease began, and a repeated grant may have little
 	// time left. A renewal gives the lease its full time and an exact deadline.

@@ -84,6 +84,7 @@ func TestOptionsThatCannotWorkAreRefusedBeforeAnythingIsSent(t *testing.T) {
 		"metadata has 1025":  with(kunci.Metadata(strings.Repeat("m", 1025))),
 		"metadata isn't":     with(kunci.Metadata("\xff")),
 		"only a job has":     with(kunci.Attempts(1)),
+		"or call RunOnce":    with(kunci.Again()),
 		"lock-delay of 30ns": with(kunci.LockDelay(30)),
 		"10*time.Second":     with(kunci.Wait(10)),
 		"257 bytes":          errOf(client.Status(background, strings.Repeat("r", 257))),

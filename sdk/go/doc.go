@@ -6,8 +6,9 @@
 // lock to another process. With [Sessions], one request renews many locks. Package
 // [kunci.example/kunci-client/kuncitest] has a server for tests.
 //
-// [RunOnce] runs a job once in each period, on one of many machines. [Fence] and [FencePgx] make PostgreSQL refuse a
-// former holder. [Client.List], [Client.Watch] and [Observe] show what happens to locks.
+// [RunOnce] runs a job once for each time of its calendar, or in each period, on one of many machines. [Fence] and
+// [FencePgx] make PostgreSQL refuse a former holder. [Client.List], [Client.Watch] and [Observe] show what happens to
+// locks.
 //
 // # What holding a lock means
 //

@@ -21,11 +21,12 @@ type Kind string
 const (
 	ErrInvalid        Kind = "invalid"         // a name, a time, an address or a file can't be used
 	ErrHeld           Kind = "held"            // another client holds the resource or waits for it
-	ErrLockDelay      Kind = "lock_delay"      // a lock-delay or a release keeps the resource closed
+	ErrLockDelay      Kind = "lock_delay"      // a lock-delay, a release or a job's pause keeps the resource closed
 	ErrResourceClosed Kind = "resource_closed" // an operator has closed the resource
 	ErrWaitersAhead   Kind = "waiters_ahead"   // nobody holds it, but a request for several locks waits
 	ErrDone           Kind = "done"            // the job is done; only Hooks.Acquire sees it, since RunOnce returns nil
 	ErrAttemptsUsed   Kind = "attempts_used"   // all attempts of the job's period have failed
+	ErrOtherSchedule  Kind = "other_schedule"  // the job has just succeeded by another schedule
 	ErrUnrecorded     Kind = "unrecorded"      // the job has succeeded, but may run again
 	ErrTimedOut       Kind = "timed_out"       // the wait is over, or the context's deadline has passed
 	ErrCancelled      Kind = "cancelled"       // the request or its context was cancelled
@@ -236,6 +237,8 @@ func refused(answer *wire.Answer) *Error {
 		err.Kind, err.Retry, err.After = ErrDone, RetryAfter, answer.LockDelay
 	case "attempts_used":
 		err.Kind, err.Retry, err.After = ErrAttemptsUsed, RetryAfter, answer.LockDelay
+	case "other_schedule":
+		err.Kind, err.Retry = ErrOtherSchedule, RetryNever
 	case "closed":
 		err.Kind = ErrResourceClosed
 		if answer.LockDelay > 0 {

@@ -20,16 +20,17 @@ import (
 // Having this value doesn't prove that the lock is still held. See the package documentation.
 type Lock struct {
 	grantName
-	also    []string // the other resources
-	epoch   uint64
-	cell    *cell   // the one that granted it
-	leaseID *string // behind a pointer, which package fmt doesn't follow
-	owner   string
-	timing  renewer.Timing
-	key     renewer.Key     // zero while the lock has the facts of its session
-	values  context.Context // the acquire's
-	session *session        // nil if the lease is renewed singly
-	endAge  time.Duration   // the session's age at the lease's hold limit
+	also        []string // the other resources
+	epoch       uint64
+	cell        *cell   // the one that granted it
+	leaseID     *string // behind a pointer, which package fmt doesn't follow
+	owner       string
+	timing      renewer.Timing
+	key         renewer.Key     // zero while the lock has the facts of its session
+	values      context.Context // the acquire's
+	session     *session        // nil if the lease is renewed singly
+	endAge      time.Duration   // the session's age at the lease's hold limit
+	scheduledAt time.Time
 
 	releaseOnce sync.Once
 	releaseErr  *Error
@@ -65,11 +66,13 @@ func (c *cell) newLock(p *plan, leaseID string, token, epoch uint64) *Lock {
 	return l
 }
 
-// narrowedTo gives a new lock the members that its grant names, if it is of a pool.
-func (l *Lock) narrowedTo(members []string) *Lock {
-	if len(members) > 0 {
-		l.resource, l.also = members[0], members[1:]
+// grantedLock returns the lock of a grant. If that is of a pool, the lock has the members that the grant names.
+func (c *cell) grantedLock(p *plan, grant *wire.Answer) *Lock {
+	l := c.newLock(p, grant.LeaseID, grant.Token, grant.Epoch)
+	if len(grant.Members) > 0 {
+		l.resource, l.also = grant.Members[0], grant.Members[1:]
 	}
+	l.scheduledAt = grant.ScheduledAt
 	return l
 }
 
@@ -99,6 +102,11 @@ func (l *Lock) Token() uint64 { return l.epoch }
 // GrantToken returns the token of this particular lease, which identifies it in a [Status], in the audit log and to
 // operators. For an exclusive lock it equals [Lock.Token]. Don't use it for fencing.
 func (l *Lock) GrantToken() uint64 { return l.token }
+
+// ScheduledAt returns the time of a [Cron] that this run stands for. Every attempt gets the same time, so it serves as
+// an idempotency key. It has the offset of the calendar's zone, so its date is that of a report. Any other lock, and an
+// adopted one, returns the zero time.
+func (l *Lock) ScheduledAt() time.Time { return l.scheduledAt }
 
 // QueueLength returns how many requests were waiting at the last renewal, so that a holder can decide to release early.
 // It is zero before the first renewal, and always in a session. For a lock on several resources, it is the longest

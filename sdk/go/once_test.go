@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log"
 	"log/slog"
 	"os"
@@ -39,7 +40,7 @@ func fail(context.Context, *kunci.Lock) error    { return errOwn }
 // runs starts the job "r", and checks that it was called.
 func runs(t *testing.T, client *kunci.Client, job func(context.Context, *kunci.Lock) error, opts ...kunci.Option) error {
 	t.Helper()
-	ran, err := client.RunOnce(background, "r", daily, job, append(opts, long)...)
+	ran, err := client.RunOnce(background, "r", daily, job, append(opts, long, kunci.RetryJobAfter(0))...)
 	if !ran {
 		t.Errorf("the job wasn't called: %v", err)
 	}
@@ -80,20 +81,24 @@ func TestAScheduleThatCannotWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 		return errOf(client.RunOnce(background, "r", schedule, succeed, opts...))
 	}
 	for words, err := range map[string]error{
-		"is a <nil>":                      with(nil),
-		"is a *time.Duration":             with(new(time.Duration)),
-		"period of 0s":                    with(kunci.Every(0)),
-		"period of -1h":                   with(kunci.Every(-time.Hour)),
-		"86400*time.Second":               with(kunci.Every(86400)),
-		"out of range":                    with(kunci.Every(1 << 62)),
-		"for 0s would run":                with(time.Duration(0)),
-		"for -1s would run":               with(-time.Second),
-		"done of 600ns":                   with(time.Duration(600)),
-		"leave out Attempts, or give its": with(time.Hour, kunci.Attempts(2)),
-		"has 0 attempts":                  with(daily, kunci.Attempts(0)),
-		"has 1001 attempts":               with(daily, kunci.Attempts(1001)),
-		"leave out Shared":                with(daily, kunci.Shared()),
-		"needs an exclusive lock":         with(time.Hour, kunci.Permits(1, 2)),
+		"is a <nil>":               with(nil),
+		"is a *time.Duration":      with(new(time.Duration)),
+		"period of 0s":             with(kunci.Every(0)),
+		"period of -1h":            with(kunci.Every(-time.Hour)),
+		"86400*time.Second":        with(kunci.Every(86400)),
+		"out of range":             with(kunci.Every(1 << 62)),
+		"for 0s would run":         with(time.Duration(0)),
+		"for -1s would run":        with(-time.Second),
+		"done of 600ns":            with(time.Duration(600)),
+		"or leave out TZ":          with(daily, kunci.TZ("UTC")),
+		"expression has 0 bytes":   with(kunci.Cron(" "), kunci.TZ("UTC")),
+		"expression has 257 bytes": with(kunci.Cron(strings.Repeat("*", 257)), kunci.TZ("UTC")),
+		"zone has 0 bytes":         with(kunci.Cron("@daily"), kunci.TZ("")),
+		"failure of 10ns":          with(daily, kunci.RetryJobAfter(10)),
+		"has 0 attempts":           with(daily, kunci.Attempts(0)),
+		"has 1001 attempts":        with(daily, kunci.Attempts(1001)),
+		"leave out Shared":         with(daily, kunci.Shared()),
+		"needs an exclusive lock":  with(time.Hour, kunci.Permits(1, 2)),
 	} {
 		says(t, is(t, err, kunci.ErrInvalid), words)
 	}
@@ -116,13 +121,31 @@ func TestAnErrorAPanicAndALossEachUseOneOfThreeAttempts(t *testing.T) {
 	equal(t, kunci.IsNotFree(used) && used.Retry == kunci.RetryAfter && used.After > time.Hour, true)
 }
 
-func TestAPlainDurationKeepsAJobDoneAndHasNoLimitOnAttempts(t *testing.T) {
-	_, client := fixture(t)
-	for range 4 {
-		equal(t, errOf(client.RunOnce(background, "r", time.Hour, fail, long)), errOwn)
+func TestTheCauseOfAFailureIsTheTypeInsideTheWrappersOrAPanic(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, usual)
+	runs(t, client, func(context.Context, *kunci.Lock) error {
+		return fmt.Errorf("report: %w", &fs.PathError{Err: errOwn})
+	})
+	says(t, node.got("R"), " cause=*fs.PathError ")
+	defer func() {
+		equal[any](t, recover(), errOwn)
+		says(t, node.got("R"), " cause=panic ")
+	}()
+	runs(t, client, func(context.Context, *kunci.Lock) error { panic(errOwn) })
+}
+
+func TestTheScheduledTimeHasTheOffsetOfTheCalendarsZone(t *testing.T) {
+	server, _ := fixture(t)
+	for _, sessions := range []bool{false, true} {
+		client := server.Connect(kunci.Config{}, kunci.Sessions(sessions))
+		var scheduled time.Time
+		equal(t, errOf(client.RunOnce(background, "r", kunci.Cron("@yearly"), func(_ context.Context, l *kunci.Lock) error {
+			scheduled = l.ScheduledAt()
+			return nil
+		}, long, kunci.TZ("Asia/Tokyo"), kunci.Again())), nil)
+		says(t, scheduled.Format(time.RFC3339), "-01-01T00:00:00+09:00")
 	}
-	equal(t, errOf(client.RunOnce(background, "r", time.Hour, succeed, long)), nil)
-	equal(t, errOf(client.RunOnce(background, "r", time.Hour, fail, long)), nil)
 }
 
 func TestOnlyAWaitThatTheClusterEndsMeansThatTheJobIsBusy(t *testing.T) {

@@ -28,8 +28,8 @@ type options struct {
 	requestID        *string
 	mode             *wire.Kind
 	try, failIfBusy  bool
-	attempts         *int
 	job              *wire.Job
+	jobOptions
 }
 
 // TTL sets how long the lease lasts without a renewal, and so how long others wait for a holder that
@@ -81,8 +81,8 @@ type plan struct {
 
 func (c *Client) plan(resource string, opts []Option) (plan, *Error) {
 	o := c.options(opts)
-	if o.attempts != nil {
-		return plan{}, invalid(errors.New("only a job has attempts: leave out Attempts, or call RunOnce"))
+	if o.jobOptions != (jobOptions{}) {
+		return plan{}, invalid(errors.New("only a job has TZ, Attempts, RetryJobAfter and Again: leave them out, or call RunOnce"))
 	}
 	return o.plan(resource)
 }

@@ -54,6 +54,13 @@ func (l *Lock) releaseAsDone() *Error {
 	})
 }
 
+// releaseAsFailed tells the cluster why a job's run has failed. The cell logs an error of this release.
+func (l *Lock) releaseAsFailed(cause string) {
+	release := l.request(wire.Release)
+	release.Cause = cause
+	l.releaseWith(release, func() *Error { return l.cell.release(release, l.session) })
+}
+
 // releaseWith calls giveUp for the first release of the lock, and returns the result of that release.
 func (l *Lock) releaseWith(release *wire.Request, tell func() *Error) *Error {
 	l.releaseOnce.Do(func() {
@@ -107,6 +114,11 @@ func (c *cell) settleRelease(request *wire.Request, s *session, reply links.Repl
 	default:
 		err = refused(reply.Answer)
 	}
+	if err.Kind == ErrInvalid && request.Cause != "" {
+		// A cause is only a note, which an older node doesn't know.
+		request.Cause = ""
+		return c.release(request, s)
+	}
 	if err.Kind == ErrInvalid && request.Close > 0 {
 		request.Close = 0
 		c.release(request, s)
@@ -145,8 +157,8 @@ func (c *cell) repeat(request wire.Request, s *session) bool {
 				return
 			case request.Op == wire.Cancel && reply.IsUsableGrant():
 				request = *releaseOf(reply.Answer, s)
-			case request.Close > 0 && refused(reply.Answer).Kind == ErrInvalid:
-				request.Close = 0
+			case (request.Close > 0 || request.Cause != "") && refused(reply.Answer).Kind == ErrInvalid:
+				request.Close, request.Cause = 0, ""
 			default:
 				sleep(s.ctx, repeatEvery)
 			}

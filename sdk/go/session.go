@@ -208,7 +208,7 @@ func (c *cell) handOutInSession(ctx context.Context, p *plan, reply links.Reply,
 	if !reply.IsUsableGrant() || reply.EndAge == 0 {
 		return nil, refused(reply.Answer)
 	}
-	l := c.newLock(p, reply.LeaseID, reply.Token, reply.Epoch).narrowedTo(reply.Members)
+	l := c.grantedLock(p, reply.Answer)
 	l.values, l.lostCount, l.endAge = ctx, reply.LostCount, reply.EndAge
 	patience := max(min(l.timing.TTL, c.retryTimeout), l.timing.AnswerWithin)
 	giveUpAt := time.Now().Add(max(patience, time.Until(waitEndsAt)))

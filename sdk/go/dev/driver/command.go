@@ -100,6 +100,12 @@ func (c command) options() (opts []kunci.Option) {
 			opts = append(opts, kunci.RequestID(c.text(name)))
 		case "attempts":
 			opts = append(opts, kunci.Attempts(c.number(name)))
+		case "tz":
+			opts = append(opts, kunci.TZ(c.text(name)))
+		case "retry_after":
+			opts = append(opts, kunci.RetryJobAfter(c.time(name)))
+		case "again":
+			opts = append(opts, kunci.Again())
 		case "fail_if_busy":
 			opts = append(opts, kunci.FailIfBusy())
 		}

@@ -18,7 +18,12 @@ import (
 	kunci "kunci.example/kunci-client"
 )
 
-var errOwn = errors.New("the body's own error")
+// OwnError is the error of a body. Its type may reach a node, and its message must not.
+type OwnError struct{}
+
+func (OwnError) Error() string { return "private" }
+
+var errOwn error = OwnError{}
 
 // A leapingClock moves ahead as in a suspend: it wakes nobody.
 type leapingClock struct {
@@ -221,14 +226,19 @@ func (p *driver) beginWatch(ctx context.Context, c command) (*kunci.Watch, error
 }
 
 func (p *driver) work(ctx context.Context, c command) (word string, err error) {
-	entered, ran := false, false
-	body := func(ctx context.Context, _ *kunci.Lock) error {
+	entered, ran, scheduled := false, false, ""
+	body := func(ctx context.Context, lock *kunci.Lock) error {
 		entered = true
+		if at := lock.ScheduledAt(); !at.IsZero() {
+			scheduled = " scheduled_at=" + at.Format(time.RFC3339)
+		}
 		stopped := sleep(ctx, c.time("time"))
 		p.clock.ahead.Add(int64(c.time("leaps")))
 		return cmp.Or(stopped, choose(c.text("fails") == "true", errOwn, nil))
 	}
-	if c.has("every") {
+	if c.has("cron") {
+		ran, err = p.client.RunOnce(ctx, c.text("key"), kunci.Cron(c.text("cron")), body, c.options()...)
+	} else if c.has("every") {
 		ran, err = p.client.RunOnce(ctx, c.text("key"), kunci.Every(c.time("every")), body, c.options()...)
 	} else if c.has("once") {
 		ran, err = p.client.RunOnce(ctx, c.text("key"), c.time("once"), body, c.options()...)
@@ -244,13 +254,13 @@ func (p *driver) work(ctx context.Context, c command) (word string, err error) {
 	case !entered:
 		return "not_entered kind=" + answer("", err), nil
 	case err == errOwn:
-		return "own_error", nil
+		return "own_error" + scheduled, nil
 	case errors.Is(err, kunci.ErrUnrecorded):
 		return "unrecorded", nil
 	case errors.Is(err, kunci.ErrLost):
 		return "stopped", nil
 	default:
-		return "finished", err
+		return "finished" + scheduled, err
 	}
 }
 

@@ -27,7 +27,7 @@ func myWorker(ctx context.Context, _ *kunci.Lock) error {
 	return ctx.Err()
 }
 
-func sendReport(ctx context.Context, _ *kunci.Lock) error { return ctx.Err() }
+func sendReport(ctx context.Context, date string) error { return ctx.Err() }
 
 // inWorld runs an example with a server of its own, where somebody keeps taking the lock on an order.
 func inWorld(t *testing.T, example func(context.Context, *kunci.Client) error) {
@@ -38,7 +38,7 @@ func inWorld(t *testing.T, example func(context.Context, *kunci.Client) error) {
 	defer cancel()
 	go func() {
 		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-			client.Do(ctx, "orders/1", sendReport)
+			client.Do(ctx, "orders/1", func(context.Context, *kunci.Lock) error { return nil })
 		}
 	}()
 	if err := example(ctx, client); err != nil {

@@ -69,8 +69,9 @@ type Details struct {
 
 	Mode                            string
 	Holders, PermitsUsed, PermitsOf int
-	InTheWay                        string   // of the resources of a refused acquire
-	Members                         []string // what a grant has got of a pool
+	InTheWay                        string    // of the resources of a refused acquire
+	Members                         []string  // what a grant has got of a pool
+	ScheduledAt                     time.Time // of a grant for the run of a calendar
 
 	Version         uint64
 	Cluster, Leader string
@@ -130,7 +131,7 @@ func (a *Answer) Passing() bool {
 		return true
 	case "invalid", "out_of_policy", "tls_required", "unauthenticated", "forbidden", "held", "lock_delay",
 		"timed_out", "cancelled", "lease_ended", "not_holder", "request_id_reused", "over_limit", "rate_limited",
-		"other_mode", "closed", "waiters_ahead", "done", "attempts_used":
+		"other_mode", "closed", "waiters_ahead", "done", "attempts_used", "other_schedule":
 		return false
 	default:
 		// This is outcome_unknown, or a code of a later version. An acquire has its own time limit for a move.

@@ -81,8 +81,8 @@ func (p *parser) fields(a *Answer) {
 		if a.EndAge = p.time("end_age_ms"); a.EndAge > 0 {
 			a.LostCount = p.number("lost")
 		}
-		if members := p.list("resources"); members != nil {
-			a.Details = new(Details)
+		if members, at := p.list("resources"), p.date("scheduled_at"); members != nil || !at.IsZero() {
+			a.Details = &Details{ScheduledAt: at}
 			for _, raw := range members {
 				a.Members = append(a.Members, p.decode("resources", raw))
 			}
@@ -248,6 +248,13 @@ func (p *parser) count(name string) int { return int(min(p.number(name), math.Ma
 
 func (p *parser) time(name string) time.Duration {
 	return time.Duration(min(p.number(name), uint64(TimeMax/time.Millisecond))) * time.Millisecond
+}
+
+func (p *parser) date(name string) (date time.Time) {
+	if text := p.text(name); text != "" {
+		p.check(date.UnmarshalText([]byte(text)) == nil, name)
+	}
+	return date
 }
 
 func (p *parser) decode(what, raw string) string {

@@ -77,6 +77,7 @@ type Request struct {
 	LeaseID          string        // Renew, Release, Transfer
 	Close            time.Duration // Release: until how long after the grant the resource stays closed
 	Done             bool          // Release: the run of a job has succeeded
+	Cause            string        // Release: why the run of a job has failed
 	Caller           string        // Transfer: empty for the client's own
 	AccessToken      string        // Hello
 	Session          *Session      // Begin, Keep, List, End; Acquire and Release: nil outside a session
@@ -98,10 +99,14 @@ type Kind struct {
 	Any                int      // how many of the resources it needs, if they are a pool
 }
 
-// A Job is the schedule of a start. It has either Every or AtLeast.
+// A Job is the schedule of a start. It has one of Cron, Every and AtLeast.
 type Job struct {
+	Cron, TZ       string
 	Every, AtLeast time.Duration
-	Attempts       int // with Every: zero for the cluster's default
+	Attempts       int            // zero for the cluster's default
+	RetryAfter     *time.Duration // nil for the cluster's default
+	Again          bool
+	Terminal       bool // with Every: a person may have started the process
 }
 
 // Append appends the request's line, with its end.
@@ -137,17 +142,14 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 	case Release:
 		b = appendText(b, " ", r.LeaseID)
 		b = appendSecondsIfAny(b, " close=", r.Close)
-		if r.Done {
-			b = append(b, " done=true"...)
-		}
+		b = appendFlag(b, " done=true", r.Done)
+		b = appendTextIfAny(b, " cause=", r.Cause)
 		b = r.Session.appendNamed(b)
 	case Transfer:
 		b = appendText(b, " ", r.LeaseID)
 		b = appendSecondsIfAny(b, " ", r.TTL)
 		b = appendText(b, " owner=", r.Owner)
-		if r.Caller != "" {
-			b = appendText(b, " caller=", r.Caller)
-		}
+		b = appendTextIfAny(b, " caller=", r.Caller)
 		b = appendText(b, " req=", r.RequestID)
 	case Cancel:
 		b = appendText(b, " ", r.RequestID)
@@ -156,9 +158,7 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 		b = appendText(b, " ", r.Session.Secret)
 		b = appendSeconds(b, " ", r.TTL)
 		b = appendText(b, " owner=", r.Owner)
-		if r.Session.Guard != "" {
-			b = appendText(b, " guard=", r.Session.Guard)
-		}
+		b = appendTextIfAny(b, " guard=", r.Session.Guard)
 	case Keep, List, End:
 		b = appendText(b, " ", r.Session.ID)
 		b = appendText(b, " ", r.Session.Secret)
@@ -167,9 +167,7 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 		}
 	case Hello:
 		b = appendText(b, " ", strconv.Itoa(Version))
-		if r.AccessToken != "" {
-			b = appendText(b, " token=", r.AccessToken)
-		}
+		b = appendTextIfAny(b, " token=", r.AccessToken)
 	}
 	b = strconv.AppendUint(append(b, " #"...), tag, 10)
 	return append(b, '\n')
@@ -186,10 +184,18 @@ func (j *Job) append(b []byte) []byte {
 	if j == nil {
 		return b
 	}
-	if b = appendSecondsIfAny(b, " every=", j.Every); j.Attempts > 0 {
+	b = appendTextIfAny(b, " cron=", j.Cron)
+	b = appendTextIfAny(b, " tz=", j.TZ)
+	b = appendSecondsIfAny(b, " every=", j.Every)
+	b = appendSecondsIfAny(b, " at_least=", j.AtLeast)
+	if j.Attempts > 0 {
 		b = strconv.AppendInt(append(b, " attempts="...), int64(j.Attempts), 10)
 	}
-	return appendSecondsIfAny(b, " at_least=", j.AtLeast)
+	if j.RetryAfter != nil {
+		b = appendSeconds(b, " retry_after=", *j.RetryAfter)
+	}
+	b = appendFlag(b, " again=true", j.Again)
+	return appendFlag(b, " terminal=true", j.Terminal)
 }
 
 func (k *Kind) append(b []byte) []byte {
@@ -210,6 +216,20 @@ func (k *Kind) append(b []byte) []byte {
 		}
 	}
 	return b
+}
+
+func appendFlag(b []byte, field string, isSet bool) []byte {
+	if !isSet {
+		return b
+	}
+	return append(b, field...)
+}
+
+func appendTextIfAny(b []byte, prefix, text string) []byte {
+	if text == "" {
+		return b
+	}
+	return appendText(b, prefix, text)
 }
 
 func appendText(b []byte, prefix, text string) []byte {
