@@ -46,9 +46,10 @@ pub(crate) const JOBS: &[Job] = &[
         name: "models",
         about: "All models with new cases, and the growth of each command's cost",
         parts: 1,
-        stages: &[
-            in_order!["PROPTEST_RNG_SEED={seed} cargo xtask system model", "cargo xtask bench growth",],
-        ],
+        stages: &[in_order![
+            "PROPTEST_RNG_SEED={seed} cargo xtask system model --include-ignored",
+            "cargo xtask bench growth",
+        ]],
     },
     Job {
         name: "fuzz",

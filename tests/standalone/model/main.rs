@@ -2,6 +2,6 @@
 
 mod every_command;
 mod exhaustive;
-mod periods;
+mod jobs;
 mod reference;
 mod snapshot_cost;

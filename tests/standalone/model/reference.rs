@@ -35,7 +35,7 @@ fn config(cases: u32) -> ProptestConfig {
     }
 }
 
-fn restored(table: &LockTable) -> LockTable {
+pub(crate) fn restored(table: &LockTable) -> LockTable {
     let chunks: Vec<Vec<u8>> = table.snapshot().chunks().collect();
     let mut restore = Restore::default();
     for chunk in &chunks {

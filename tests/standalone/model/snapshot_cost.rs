@@ -2,11 +2,12 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 #![expect(unsafe_code, reason = "an allocator that counts can't be written without")]
 
+use crate::reference::restored;
 use kunci_core::command::{
     Acquire, AskKeys, Command, Entry, LeaseLasts, Proof, Provenance, RaiseFeatureLevel, Release,
-    RequestIdFrom,
+    ReleaseReport, RequestIdFrom,
 };
-use kunci_core::job::JobStart;
+use kunci_core::job::{JobStart, Occurrence, ScheduledTime};
 use kunci_core::key::tree::{
     ConnectionNumber, TreeAction, TreeCall, TreeCalls, TreeRequest, ZnodeAcl, ZnodeMode, ZnodeWrite,
 };
@@ -14,8 +15,9 @@ use kunci_core::key::{KeyLife, KeyOperation, KeyRequest, Put, Transaction};
 use kunci_core::reply::{AcquireReply, Reply};
 use kunci_core::{FeatureLevel, LockTable};
 use kunci_types::{
-    Attempt, Caller, CloseFor, ClusterTime, KeyValue, LeaseId, LockDelay, LockMode, LockSet, Metadata,
-    Origin, Owner, RequestId, ResourceName, Schedule, SecretHash, SessionId, Ttl, ValueForm, Wait,
+    Attempt, Calendar, Caller, CloseFor, ClusterTime, JobOptions, KeyValue, LeaseId, LockDelay, LockMode,
+    LockSet, Metadata, Origin, Owner, Reason, RequestId, ResourceName, Schedule, SecretHash, SessionId, Ttl,
+    ValueForm, Wait,
 };
 use rustix::time::{ClockId, clock_gettime};
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -76,13 +78,7 @@ fn acquire(number: u64) -> Command {
 
 fn release(number: u64) -> Command {
     let Command::Acquire(acquired) = acquire(number) else { unreachable!("that is what it makes") };
-    Command::Release(Release {
-        resource: acquired.locks.first().clone(),
-        proof: Proof::LeaseId(acquired.lease_id),
-        close_for: None,
-        session: None,
-        report: None,
-    })
+    release_of(&acquired, None, None)
 }
 
 fn held(count: u64) -> LockTable {
@@ -197,6 +193,12 @@ impl Measured {
         Self { table: LockTable::new(), before: ALLOCATED_BYTES.get() }
     }
 
+    fn at(level: FeatureLevel) -> Self {
+        let (mut measured, raise) = (Self::new(), Command::RaiseFeatureLevel(RaiseFeatureLevel { level }));
+        measured.table.apply(&Entry::new(ClusterTime::START, vec![raise]));
+        measured
+    }
+
     fn taken_and_counted(&self) -> (u64, u64) {
         (ALLOCATED_BYTES.get().wrapping_sub(self.before) as u64, self.table.state_bytes())
     }
@@ -255,11 +257,8 @@ fn leases_waiters_and_delays_take_no_more_memory_than_the_policy_counts() {
         };
         step("first", 0, &|number| Some(Command::Acquire(long_acquire(number, 0, shape))));
         let both = step("second", 0, &|number| Some(Command::Acquire(long_acquire(number, 1, shape))));
-        let released = step("released", 0, &|number| {
-            let Acquire { locks, lease_id, .. } = long_acquire(number, 0, shape);
-            let (resource, proof) = (locks.first().clone(), Proof::LeaseId(lease_id));
-            Some(Command::Release(Release { resource, proof, close_for: None, session: None, report: None }))
-        });
+        let released =
+            step("released", 0, &|number| Some(release_of(&long_acquire(number, 0, shape), None, None)));
         let delayed = step("delayed", 30_000, &|_| None);
         step("ended", 90_000, &|_| None);
         assert!(both > released && released == delayed, "nothing needs room after its acquire");
@@ -283,36 +282,92 @@ fn the_waiters_of_pools_take_no_more_memory_than_the_policy_counts() {
     }
 }
 
-/// Each job has runs of three owners, of which the second succeeds. At the end only the records of the jobs are left.
+const PERIOD_MS: u64 = 1_000_000;
+
+/// The `turn`th start of a job in a period. From feature level 10 it has a calendar, whose texts are filled up as the others are.
+fn long_start(number: u64, (turn, period): (u64, u64), length: usize, level: FeatureLevel) -> Acquire {
+    let (ms, next_ms) = (period * PERIOD_MS, (period + 1) * PERIOD_MS);
+    let mut start = JobStart::new(JobOptions::of(Schedule::Every(PERIOD_MS)), ms);
+    if level >= FeatureLevel::SCHEDULES {
+        let [cron, tz] =
+            [Calendar::CRON_BYTES_MAX, Calendar::TZ_BYTES_MAX].map(|max| "*".repeat(length.min(max)));
+        start.options.schedule = Schedule::Calendar(Calendar::from_log(&cron, &tz));
+        start.occurrence = Some(Occurrence {
+            previous_ms: 0,
+            scheduled: ScheduledTime { ms, offset_s: 0 },
+            ends_ms: next_ms,
+            next_ms,
+            overdue_ms: next_ms,
+            pattern: 0,
+        });
+    }
+    let acquire = long_acquire(number, turn, (length, 1, LockMode::Exclusive));
+    Acquire { job: Some(start.into()), lock_delay: LockDelay::from_ms(0), metadata: None, ..acquire }
+}
+
+fn release_of(acquire: &Acquire, close_for: Option<CloseFor>, report: Option<ReleaseReport>) -> Command {
+    let (resource, proof) = (acquire.locks.first().clone(), Proof::LeaseId(acquire.lease_id));
+    Command::Release(Release { resource, proof, close_for, session: None, report: report.map(Box::new) })
+}
+
+/// Each run has another owner, and only the first succeeds. At the end only the records of the jobs are left. In a table from a
+/// snapshot, they share no texts.
 #[test]
 fn jobs_take_no_more_memory_than_the_policy_counts() {
-    const PERIOD_MS: u64 = 1_000_000;
-    for length in [1, 1_024] {
-        let mut measured = Measured::new();
-        let level = FeatureLevel::JOBS;
-        measured.table.apply(&Entry::new(
-            ClusterTime::START,
-            vec![Command::RaiseFeatureLevel(RaiseFeatureLevel { level })],
-        ));
-        let start = |number, turn: u64| {
-            let schedule = Schedule::Every { period_ms: PERIOD_MS, attempts: 1 };
-            let job = Some(JobStart { schedule, time_of_day_ms: turn * PERIOD_MS });
-            let acquire = long_acquire(number, turn, (length, 1, LockMode::Exclusive));
-            Acquire { job, lock_delay: LockDelay::from_ms(0), metadata: None, ..acquire }
-        };
-        for (turn, close_for) in [(0, None), (1, Some(CloseFor::from_ms(0))), (2, None)] {
-            measured.apply_all(turn * PERIOD_MS, |number| Some(Command::Acquire(start(number, turn))));
-            measured.apply_all(turn * PERIOD_MS, |number| {
-                let Acquire { locks, lease_id, .. } = start(number, turn);
-                let (resource, proof) = (locks.first().clone(), Proof::LeaseId(lease_id));
-                Some(Command::Release(Release { resource, proof, close_for, session: None, report: None }))
+    let kinds = [(FeatureLevel::JOBS, 2), (FeatureLevel::SCHEDULES, 2), (FeatureLevel::SCHEDULES, 11)];
+    for (length, (level, runs)) in
+        [1, 24, 1_024].into_iter().flat_map(|length| kinds.map(|kind| (length, kind)))
+    {
+        let mut measured = Measured::at(level);
+        for turn in 0..runs {
+            let (at_ms, start) = (turn * PERIOD_MS, |number| long_start(number, (turn, turn), length, level));
+            measured.apply_all(at_ms, |number| Some(Command::Acquire(start(number))));
+            measured.apply_all(at_ms, |number| {
+                let cause = Some(Reason::from_log(&"c".repeat(length.min(Reason::BYTES_MAX))));
+                let report = Some(ReleaseReport { time_of_day_ms: at_ms, cause });
+                let close_for = (turn == 0).then_some(CloseFor::from_ms(0));
+                Some(release_of(&start(number), close_for, report.filter(|_| level > FeatureLevel::JOBS)))
             });
         }
-        measured.step("records", 3 * PERIOD_MS, |_| None);
+        let what = format!("{runs} runs at level {level}, with texts of {length} bytes");
+        measured.step(&what, runs * PERIOD_MS, |_| None);
+        measured.table = restored(&measured.table);
+        measured.step(&format!("{what}, from a snapshot"), runs * PERIOD_MS, |_| None);
 
         let jobs = measured.table.view().jobs("", None, usize::MAX, 0);
         let with_runs = jobs.iter().filter(|job| job.last_success.is_some() && job.last_failure.is_some());
         assert_eq!((with_runs.count(), measured.table.request_count()), (Measured::RECORDS as usize, 0));
+        let kept = measured.table.view().job(&jobs[0].resource, 0).unwrap().runs.unwrap();
+        assert_eq!(kept.len() as u64, runs.min(10));
+    }
+}
+
+#[test]
+fn standbys_take_no_more_memory_than_the_policy_counts() {
+    for length in [1, 24, 1_024] {
+        let mut measured = Measured::at(FeatureLevel::SCHEDULES);
+        for (turn, what) in [(0, "runs"), (1, "standbys")] {
+            let start = |number| long_start(number, (turn, 1), length, FeatureLevel::SCHEDULES);
+            measured.step(&format!("{what} {length}"), 0, |number| Some(Command::Acquire(start(number))));
+        }
+        assert_eq!(measured.table.waiter_count(), u64::from(Measured::RECORDS));
+    }
+}
+
+/// The delays outlast the records of their requests.
+#[test]
+fn closing_times_with_a_time_of_day_take_no_more_memory_than_the_policy_counts() {
+    for length in [1, 24, 1_024] {
+        let mut measured = Measured::at(FeatureLevel::SCHEDULES);
+        let acquire = |number| long_acquire(number, 0, (length, 1, LockMode::Exclusive));
+        measured.step("held", 0, |number| Some(Command::Acquire(acquire(number))));
+        measured.step(&format!("closed {length}"), 0, |number| {
+            let report = ReleaseReport { time_of_day_ms: PERIOD_MS, cause: None };
+            Some(release_of(&acquire(number), Some(CloseFor::from_ms(2 * PERIOD_MS)), Some(report)))
+        });
+        measured.step(&format!("only closed {length}"), PERIOD_MS, |_| None);
+        let closed = measured.table.view().list("", None, usize::MAX).len();
+        assert_eq!((closed, measured.table.request_count()), (Measured::RECORDS as usize, 0));
     }
 }
 

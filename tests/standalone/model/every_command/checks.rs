@@ -77,7 +77,7 @@ fn compare_views(table: &LockTable, from_snapshot: &LockTable) {
         let view = table.view();
         let queues = NAMES.map(|name| view.queue(&ResourceName::from_log(name)));
         let lists = [view.list("", None, usize::MAX), view.expiring(usize::MAX), view.hot(usize::MAX)];
-        let jobs = view.jobs("", None, usize::MAX, 0);
+        let jobs = (view.jobs("", None, usize::MAX, 0), view.time_of_day_ms());
         (queues, lists, jobs, view.sessions(None, usize::MAX), table.state_bytes(), table.next_deadline())
     });
     assert_eq!(own, read, "a table from a snapshot shows the same");

@@ -42,6 +42,8 @@ kinds! {
     Acquire: 40 => acquire,
     StartJob: 25 => start_job,
     Succeed: 8 => succeed,
+    Fail: 6 => fail,
+    SetClock: 3 => set_clock,
     Renew: 10 => renew,
     Release: 8 => release,
     Cancel: 3 => cancel,
@@ -112,6 +114,9 @@ impl CommandKind {
             Command::Acquire(_) => Self::Acquire,
             Command::Renew(_) => Self::Renew,
             Command::Release(release) if release.close_for == Some(CloseFor::from_ms(0)) => Self::Succeed,
+            Command::Release(release) if release.close_for.is_none() && release.report.is_some() => {
+                Self::Fail
+            }
             Command::Release(_) => Self::Release,
             Command::Cancel(_) => Self::Cancel,
             Command::Detach(_) => Self::Detach,
@@ -122,6 +127,7 @@ impl CommandKind {
             Command::Open(OpenResources::Closure { .. }) => Self::OpenClosure,
             Command::Open(OpenResources::Resource(_)) => Self::OpenResource,
             Command::RemoveJob(_) => Self::RemoveJob,
+            Command::SetClock(_) => Self::SetClock,
             Command::Keys(asked) => Self::of_keys(&asked.request),
             Command::Session(SessionCommand::Begin(_)) => Self::BeginSession,
             Command::Session(SessionCommand::Keep(_)) => Self::KeepSession,

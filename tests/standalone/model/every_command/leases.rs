@@ -73,7 +73,8 @@ impl RandomHistory {
         let (resource, proof) = self.proof(at)?;
         let close_for = self.random.sometimes(4, || CloseFor::from_ms(self.random.duration_ms()));
         let session = self.session(at).filter(|_| self.random.one_in(3));
-        Some(Command::Release(Release { resource, proof, close_for, session, report: None }))
+        let report = close_for.and_then(|_| self.release_report(at, None));
+        Some(Command::Release(Release { resource, proof, close_for, session, report }))
     }
 
     pub(super) fn cancel(&self, _: usize) -> Option<Command> {

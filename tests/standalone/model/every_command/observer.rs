@@ -4,7 +4,8 @@
 //! - No cell serves a key of an unfinished import.
 //! - The tokens of a name grow.
 //! - A name's holders, waiters, key, znode and runs of a job change only with an event. So a move loses nothing.
-//! - Without an event, no lease, key or delay ends earlier than it was shown to, and no holder gets younger.
+//! - Without an event, no lease, key or delay ends earlier than it was shown to, and no holder gets younger. Only a delay may end
+//!   earlier by as much as the time of day has stepped ahead.
 
 use super::cluster::ModelCluster;
 use super::kinds::CommandKind;
@@ -35,6 +36,8 @@ struct ShownName {
     /// For each holder, when it ends on the history's clock, and how long it has held.
     times_ms: Vec<(u64, u64)>,
     closed_until_ms: u64,
+    /// How far the time of day has been ahead of the history's clock at most.
+    day_ahead_ms: u64,
     /// Whether it is closed because a forced holder may still work.
     awaits_holder: bool,
 }
@@ -152,6 +155,11 @@ impl NameObserver {
             let servers: Vec<_> =
                 clusters.iter().filter(|one| one.serves(name)).map(|one| &one.name).collect();
             assert!(servers.len() <= 1, "{name} is served by {servers:?}");
+            if let Some(shown) = self.shown.get_mut(name) {
+                let step_ms = day_ahead_ms(cluster, now_ms).saturating_sub(shown.day_ahead_ms);
+                shown.day_ahead_ms += step_ms;
+                shown.closed_until_ms = shown.closed_until_ms.saturating_sub(step_ms);
+            }
             if cluster.table.is_behind() {
                 continue;
             }
@@ -198,6 +206,7 @@ impl ShownName {
             contents,
             times_ms,
             closed_until_ms: now_ms + status.lock_delay_ms.unwrap_or(0),
+            day_ahead_ms: day_ahead_ms(cluster, now_ms),
             awaits_holder: !status.forced.is_empty(),
         }
     }
@@ -216,6 +225,10 @@ impl ShownName {
             );
         }
     }
+}
+
+fn day_ahead_ms(cluster: &ModelCluster, now_ms: u64) -> u64 {
+    cluster.table.view().time_of_day_ms().map_or(0, |ms| ms - now_ms)
 }
 
 fn read_of(name: &ResourceName) -> KeyRequest {

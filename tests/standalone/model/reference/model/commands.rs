@@ -26,6 +26,7 @@ impl Reference {
             Command::Close(close) => Reply::Close(self.close(close)),
             Command::Open(open) => Reply::Open(self.open(open)),
             Command::TakeOver => self.take_over(),
+            Command::SetClock(_) => Reply::SetClock,
             Command::SetPolicy(set) => Reply::SetPolicy(self.set_policy(set)),
             Command::RaiseRevision(raise) => Reply::RaiseRevision(self.raise(raise.floor)),
             Command::RaiseFeatureLevel(raise) => {
@@ -84,6 +85,9 @@ impl Reference {
 
     fn take_over(&mut self) -> Reply {
         self.term += 1;
+        if let Some(clock) = &mut self.clock {
+            clock.taken_over.get_or_insert(self.revision);
+        }
         let anybody_waits = self.waiting().next().is_some();
         self.presence_until = anybody_waits.then_some(self.now + 2_000);
         for lease in &mut self.leases {

@@ -1,11 +1,11 @@
 //! Turns the steps of a random history into commands, using what the clients know at each step.
 
-use super::history::{Asked, Shown, Step, Whose, name, policy};
+use super::history::{Asked, CLOCK_STEPS, Shown, Step, Whose, name, policy};
 use super::{Lease, Reference, fence};
 use kunci_core::command::{
     Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, ForceRelease, Handover, LeaseLasts,
-    OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom,
-    SetPolicy, Transfer,
+    OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, ReleaseReport, Renew, Renewal,
+    RequestIdFrom, SetPolicy, Transfer,
 };
 use kunci_core::{FeatureLevel, RequestKey};
 use kunci_types::{
@@ -36,13 +36,7 @@ impl Fixture {
                 };
                 Command::Renew(Renew { leases: picks.into_iter().map(renewal).collect() })
             }
-            Step::Release(shown, ms) => Command::Release(Release {
-                resource: shown.resource(reference),
-                proof: shown.proof(reference),
-                close_for: ms.map(CloseFor::from_ms),
-                session: None,
-                report: None,
-            }),
+            Step::Release(shown, ms) => Command::Release(shown.release(ms, reference)),
             Step::Cancel { whose, resource } => {
                 let request = self.request(whose, reference);
                 let resource = one_of(self.requests.get(request).map(|(first, _)| &first.locks), resource);
@@ -79,6 +73,7 @@ impl Fixture {
                 let closed = reference.delays.last().map(|delay| &delay.lease.terms.locks);
                 Command::Open(OpenResources::Resource(one_of(closed, resource)))
             }
+            Step::Clock(by) => Command::SetClock(reading(by, reference)),
             Step::TakeOver => Command::TakeOver,
             Step::Policy { preset, stale } => {
                 let replaces = Revision::new(if stale { 0 } else { reference.policy_revision }).unwrap();
@@ -198,6 +193,18 @@ impl Shown {
         one_of(self.lease(reference).map(|lease| &lease.terms.locks), self.resource)
     }
 
+    fn release(self, close_ms: Option<u64>, reference: &Reference) -> Release {
+        let time_of_day_ms = reading(CLOCK_STEPS[self.resource % CLOCK_STEPS.len()], reference);
+        let has_report = close_ms.is_some() && reference.level >= 10;
+        Release {
+            resource: self.resource(reference),
+            proof: self.proof(reference),
+            close_for: close_ms.map(CloseFor::from_ms),
+            session: None,
+            report: has_report.then(|| Box::new(ReleaseReport { time_of_day_ms, cause: None })),
+        }
+    }
+
     fn lease_id(self, reference: &Reference) -> LeaseId {
         self.lease(reference).map_or(LeaseId::from_bytes([0xff; 16]), |lease| lease.terms.id)
     }
@@ -210,6 +217,10 @@ impl Shown {
         };
         Proof::OwnerToken { caller, owner, token: fence(token) }
     }
+}
+
+fn reading(step: i64, reference: &Reference) -> u64 {
+    reference.time_of_day().unwrap_or(1_800_000_000_000).saturating_add_signed(step)
 }
 
 /// One of these resources; for a `roll` of 21 or more, any resource.

@@ -196,6 +196,7 @@ impl Reference {
                 lease: lease.clone(),
                 until: self.now + delay,
                 by_release,
+                day_end: self.time_of_day().filter(|_| by_release).map(|at| at + delay + 1_000),
                 works_until,
             });
         }

@@ -53,6 +53,8 @@ pub(crate) enum Step {
         by: u64,
     },
     Level(u32),
+    /// Moves the time of day by this much.
+    Clock(i64),
 }
 
 /// Which request a step is about.
@@ -98,6 +100,8 @@ pub(crate) enum Time {
     Back(u64),
 }
 
+/// By how much a reading differs from the time of day that the table knows.
+pub(super) const CLOCK_STEPS: [i64; 8] = [0, 250, 251, 2_000, 20_000, -1, -5_000, -5_001];
 const RESOURCES: [&str; 3] = ["a/1", "a/2", "b"];
 
 pub(crate) fn histories() -> impl Strategy<Value = History> {
@@ -187,7 +191,8 @@ pub(crate) fn steps() -> impl Strategy<Value = Step> {
         2 => Just(Step::TakeOver),
         4 => (0..9_usize, rarely(8)).prop_map(|(preset, stale)| Step::Policy { preset, stale }),
         1 => prop_oneof![0..50_u64, Just(1 << 53)].prop_map(|by| Step::Raise { by }),
-        2 => proptest::sample::select(&[0, 1, 2, 8, 9, 9][..]).prop_map(Step::Level),
+        3 => among(&[0, 1, 2, 8, 9, 9, 10, 10]).prop_map(Step::Level),
+        3 => among(&CLOCK_STEPS).prop_map(Step::Clock),
     ]
 }
 

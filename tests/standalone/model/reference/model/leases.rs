@@ -48,7 +48,13 @@ impl Reference {
         self.delays.retain(|delay| delay.lease.token != lease.token);
         if lease.terms.delay > 0 {
             let until = self.now + lease.terms.delay;
-            self.delays.push(Delay { lease: lease.clone(), until, by_release: false, works_until: 0 });
+            self.delays.push(Delay {
+                lease: lease.clone(),
+                until,
+                by_release: false,
+                day_end: None,
+                works_until: 0,
+            });
         }
         self.hand_on(lease.terms.locks.resources(), Path::AfterLease);
     }
@@ -121,7 +127,8 @@ impl Reference {
                 self.reach(Path::CloseOutOfPolicy);
                 return ReleaseReply::OutOfPolicy(out_of_policy);
             }
-            closed_ms = (lease.since + close_for.as_ms()).checked_sub(self.now).filter(|ms| *ms > 0);
+            let passed = self.now - lease.since + self.missed_since(lease.token);
+            closed_ms = close_for.as_ms().checked_sub(passed).filter(|ms| *ms > 0);
             self.reach(if closed_ms.is_some() { Path::StaysClosed } else { Path::HeldLongEnough });
         }
         self.end(&lease, &ResourceChange::Released { token: fence(lease.token), closed_ms, run: None });

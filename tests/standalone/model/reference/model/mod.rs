@@ -2,6 +2,7 @@
 //!
 //! It shares no code with the real table except the types of commands and answers.
 
+mod clock;
 mod closures;
 mod commands;
 pub(crate) mod fixture;
@@ -39,6 +40,7 @@ pub(crate) struct Reference {
     policy: ClusterPolicy,
     policy_revision: u64,
     level: u32,
+    clock: Option<clock::TimeOfDay>,
     leases: Vec<Lease>,
     delays: Vec<Delay>,
     closures: BTreeMap<ClosureId, Closure>,
@@ -94,6 +96,8 @@ struct Delay {
     lease: Lease,
     until: u64,
     by_release: bool,
+    /// The time of day at which a closing time ends, unless `until` comes first.
+    day_end: Option<u64>,
     /// Until when the holder of a forced lease may work, unless it has let go.
     works_until: u64,
 }
@@ -197,6 +201,7 @@ impl Reference {
 
     pub(crate) fn apply(&mut self, entry: &Entry) -> Outcome {
         self.now = self.now.max(entry.now.as_ms());
+        entry.commands.iter().for_each(|command| self.read_clock(command));
         let before_time = |command: &&Command| {
             matches!(command, Command::Renew(_) | Command::TakeOver | Command::RaiseRevision(_))
         };

@@ -34,6 +34,8 @@ paths! {
 
     StaysClosed, HeldLongEnough, CloseOutOfPolicy, ClosedCountsAsLease, ClosureReplaced, ClosureIdTaken,
 
+    ClosingEndsByDay, ClosingCountsOutage,
+
     RenewedUnderOtherLimit, ForcedWaits, ForcedLetsGo,
 }
 

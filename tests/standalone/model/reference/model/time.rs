@@ -23,6 +23,7 @@ impl Reference {
                 self.hand_on(locks.resources(), Path::AfterReturnPeriod);
             }
         }
+        self.reach_day_ends();
         while let Some(waiting) = self.first_due(|waiting| due(waiting) <= now) {
             let how = if waiting.until <= now { WaitEnd::TimedOut } else { WaitEnd::Dropped };
             self.wait_over(&waiting.terms.request, how);

@@ -48,7 +48,7 @@ impl Reference {
     }
 
     pub(super) fn delay_left(&self, resource: &ResourceName) -> Option<u64> {
-        self.delays_of(resource).map(|delay| delay.until - self.now).max()
+        self.delays_of(resource).map(|delay| self.time_left(delay)).max()
     }
 
     pub(super) fn held_by(&self, resource: &ResourceName) -> Option<HeldBy> {
@@ -67,6 +67,7 @@ impl Reference {
             is_done: holders.is_empty()
                 && self.delay_left(resource).is_some()
                 && self.delays_of(resource).all(|delay| delay.by_release),
+            is_paused: false,
             closure: self.closure_over(resource),
             queue_length: self.queue_length(resource),
             forced: self.forced(resource),
