@@ -6,7 +6,7 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from random import Random
 from typing import Any, Generic, NoReturn, TypeVar
@@ -43,7 +43,7 @@ class OwnError(Exception):
     """The error of a body that was told to fail."""
 
     def __init__(self) -> None:
-        super().__init__("the body's own error")
+        super().__init__("private")
 
 
 class Command:
@@ -52,7 +52,7 @@ class Command:
         self._raw = dict(field.split("=", 1) for field in fields)
         self.key = unquote(self._raw.get("key", ""))
         self.fails = self._raw.get("fails") == "true"
-        self.is_job = "once" in self._raw or "every" in self._raw
+        self.is_job = not self._raw.keys().isdisjoint(("cron", "every", "once"))
         self.checks = self._raw.get("checks") == "true"
 
     def text(self, name: str) -> str:
@@ -99,11 +99,11 @@ class Command:
         return options
 
     def job_options(self) -> dict[str, Any]:
-        options = self.options() | {"fail_if_busy": "fail_if_busy" in self._raw}
+        options = self.options() | {name: name in self._raw for name in ("fail_if_busy", "again")}
+        options |= {name: self.text_if(name) for name in ("cron", "tz")}
+        options |= {it: self.seconds(it) for it in ("every", "retry_after") if it in self._raw}
         if "once" in self._raw:
             options["at_least"] = self.seconds("once")
-        if "every" in self._raw:
-            options["every"] = self.seconds("every")
         if "attempts" in self._raw:
             options["attempts"] = self.number("attempts")
         return options
@@ -258,12 +258,19 @@ def describe(error: KunciError) -> str:
     return f"{'refused' if isinstance(error, Busy) else kind} {fields} {error}"
 
 
-def describe_failed_work(error: OwnError | KunciError, *, was_entered: bool) -> str:
+def describe_run(word: str, lock: HeldLock | AsyncHeldLock) -> str:
+    return f"{word} scheduled_at={lock.scheduled_at.isoformat()}" if lock.scheduled_at else word
+
+
+def describe_failed_work(
+    error: OwnError | KunciError, entered: Sequence[HeldLock | AsyncHeldLock]
+) -> str:
+    """`entered` has the body's lock, if the body has begun."""
     if isinstance(error, OwnError):
-        return "own_error"
+        return describe_run("own_error", entered[0])
     if isinstance(error, Unrecorded):
         return "unrecorded"
-    if not was_entered:
+    if not entered:
         return f"not_entered kind={describe(error)}"
     return "stopped" if error.kind == "lost" else describe(error)
 

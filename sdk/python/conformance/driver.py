@@ -22,6 +22,7 @@ from commands import (
     describe_failed_work,
     describe_listing,
     describe_metadata,
+    describe_run,
     describe_transfer,
     listen,
     say,
@@ -82,11 +83,12 @@ class Driver(BaseDriver[HeldLock]):
         return self.begin(command, lambda stop: self.acquire(command, stop))
 
     def do_works(self, command: Command) -> str:
-        entered = threading.Event()
+        entered: list[HeldLock] = []
 
         def body(lock: HeldLock) -> str:
-            entered.set()
-            return "finished" if lock.lost.wait(command.seconds()) else self.end_body(command)
+            entered.append(lock)
+            is_lost = lock.lost.wait(command.seconds())
+            return describe_run("finished" if is_lost else self.end_body(command), lock)
 
         def work(stop: threading.Event) -> str:
             try:
@@ -96,7 +98,7 @@ class Driver(BaseDriver[HeldLock]):
                 with self.client.lock(command.key, stop=stop, **command.options()) as lock:
                     return body(lock)
             except (OwnError, KunciError) as error:
-                return describe_failed_work(error, was_entered=entered.is_set())
+                return describe_failed_work(error, entered)
 
         return self.begin(command, work)
 

@@ -20,6 +20,7 @@ from commands import (
     describe_failed_work,
     describe_listing,
     describe_metadata,
+    describe_run,
     describe_transfer,
     listen,
     say,
@@ -28,7 +29,16 @@ from commands import (
     soak_resource,
 )
 from hold import hold_async
-from kunci_client import AsyncClient, AsyncHeldLock, AsyncWatch, KunciError, Loss, run_once
+from kunci_client import (
+    AsyncClient,
+    AsyncHeldLock,
+    AsyncWatch,
+    HeldLock,
+    KunciError,
+    Loss,
+    current_lock,
+    run_once,
+)
 
 Result = AsyncHeldLock | str | None
 
@@ -80,22 +90,22 @@ class Driver(BaseDriver[AsyncHeldLock]):
         return self.begin(command, self.acquire(command))
 
     async def do_works(self, command: Command) -> str:
-        entered = asyncio.Event()
+        entered: list[HeldLock | AsyncHeldLock] = []
 
-        async def body() -> str:
-            entered.set()
+        async def body(lock: HeldLock | AsyncHeldLock | None = None) -> str:
+            entered.append(lock or current_lock())
             await asyncio.sleep(command.seconds())
-            return self.end_body(command)
+            return describe_run(self.end_body(command), entered[0])
 
         async def work() -> str:
             try:
                 if command.is_job:
                     once = run_once(command.key, client=self.client, **command.job_options())
                     return await once(body)() or "skipped"
-                async with self.client.lock(command.key, **command.options()):
-                    return await body()
+                async with self.client.lock(command.key, **command.options()) as lock:
+                    return await body(lock)
             except (OwnError, KunciError) as error:
-                return describe_failed_work(error, was_entered=entered.is_set())
+                return describe_failed_work(error, entered)
 
         return self.begin(command, work())
 

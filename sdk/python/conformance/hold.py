@@ -53,6 +53,8 @@ class Holder:
         self.options: dict[str, Any] = command.options() | {"lock_delay": command.seconds("delay")}
         if self.is_once:
             self.options["at_least"] = command.seconds("at_least")
+            # The table judges when the lock passes on, which a pause or a bound would delay.
+            self.options |= {"attempts": 1_000, "retry_after": 0}
 
     @contextmanager
     def working(self, lock: HeldLock | AsyncHeldLock) -> Iterator[None]:

@@ -6,16 +6,20 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
+from datetime import UTC, datetime, time, timedelta
 from pathlib import Path
+from typing import Any
+from zoneinfo import ZoneInfo
 
 import pytest
 from celery import Celery
 from celery.exceptions import SoftTimeLimitExceeded, TimeLimitExceeded
+from celery.schedules import crontab
 
-from kunci_client import AttemptsUsed, Busy, run_once
+from kunci_client import AttemptsUsed, Busy, current_lock, run_once
 from kunci_client.testing import TestServer
 from servers import redis, running
-from support import LONG, SDK, until
+from support import LONG, SDK, freeze_at_noon, until
 
 # The example's task, whose body notes its process and lasts while the file `stay` exists. The
 # worker has used the client before it forks.
@@ -48,6 +52,8 @@ celery_tasks.current_lock = work
 run_once("before-the-fork", every=1)(print)()
 """
 STAY = Path("stay")
+# No pause after a failed run is longer.
+PAUSE = 60
 
 
 @pytest.fixture
@@ -58,7 +64,7 @@ def app(kunci: TestServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> I
     Path("slow_tasks.py").write_text(SLOW_TASKS)
     Path("runs").touch()
     STAY.touch()
-    kunci.freeze()
+    freeze_at_noon(kunci)
     with redis() as sock:
         monkeypatch.setenv("CELERY_BROKER_URL", f"redis+socket://{sock}")
         monkeypatch.setenv("CELERY_RESULT_BACKEND", f"file://{tmp_path}")
@@ -87,6 +93,39 @@ def test_one_of_three_workers_runs_the_task(kunci: TestServer, app: Celery) -> N
         results = [each.get(timeout=2 * LONG) for each in sent]
     assert [result.split(" under ")[0] for result in results if result] == ["reported stock"]
     assert len(runs()) == 1
+    (at,) = (datetime.fromisoformat(result.split(" for ")[1]) for result in results if result)
+    assert at.astimezone(ZoneInfo("Europe/Berlin")).time() == time(3)
+
+
+@pytest.mark.parametrize("zone", [None, "Asia/Tokyo"])
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"minute": "*/20", "hour": "9-11", "day_of_week": "sun,sat"},
+        {"minute": 0, "hour": 5, "day_of_month": "1-7", "day_of_week": "mon"},
+        {"minute": 0, "hour": 0, "day_of_month": "*/10", "month_of_year": "*/3"},
+    ],
+)
+def test_a_crontab_has_the_times_at_which_beat_sends_it(
+    kunci: TestServer, monkeypatch: pytest.MonkeyPatch, zone: str | None, fields: dict[str, Any]
+) -> None:
+    monkeypatch.setenv("TZ", "America/New_York")
+    now = datetime.combine(freeze_at_noon(kunci), time(12, 30), UTC)
+    before = timedelta(minutes=10)
+    with Celery() as app:
+        calendar = crontab(**fields, app=app, nowfun=lambda: now.astimezone(app.timezone))
+        job = run_once("r", cron=calendar, client=kunci.client())(
+            lambda: current_lock().scheduled_at
+        )
+        app.conf.timezone = zone
+        job()
+        for _ in range(12):
+            gap = calendar.remaining_estimate(calendar.now())
+            kunci.advance(gap - before)
+            assert job() is None
+            kunci.advance(before)
+            now += gap
+            assert job() == now
 
 
 def test_copies_that_stand_by_leave_the_pool_free_and_take_a_failed_run_over(
@@ -100,11 +139,16 @@ def test_copies_that_stand_by_leave_the_pool_free_and_take_a_failed_run_over(
         assert app.send_task("other").get(timeout=LONG) == "served"
         STAY.unlink()
         assert isinstance(failing.get(timeout=LONG, propagate=False), KeyError)
+        until(lambda: any("lock_delay" in (it.answer or "") for it in kunci.journal()))
+        assert len(runs()) == 1
+        kunci.advance(10)
         results = [each.get(timeout=2 * LONG) for each in copies]
     assert (results.count(None), len(runs())) == (2, 2)
 
 
-def test_a_copy_gives_up_when_its_retries_or_the_attempts_are_used(app: Celery) -> None:
+def test_a_copy_gives_up_when_its_retries_or_the_attempts_are_used(
+    kunci: TestServer, app: Celery
+) -> None:
     with worker():
         first = app.send_task("report", ["fail"])
         until(runs)
@@ -113,6 +157,7 @@ def test_a_copy_gives_up_when_its_retries_or_the_attempts_are_used(app: Celery) 
         STAY.unlink()
         first.get(timeout=LONG, propagate=False)
         for _ in range(2):
+            kunci.advance(PAUSE)
             app.send_task("report", ["fail"]).get(timeout=LONG, propagate=False)
         with pytest.raises(AttemptsUsed):
             app.send_task("report").get(timeout=LONG)
@@ -130,6 +175,7 @@ def test_the_task_of_a_killed_child_is_retried_until_it_runs(
         until(lambda: sent.state != "PENDING")
         STAY.unlink()
         kunci.advance(31)
+        kunci.advance(PAUSE)
         assert sent.get(timeout=2 * LONG).startswith("reported")
     assert len(runs()) == 2
 
@@ -145,9 +191,13 @@ def test_a_time_limit_and_a_retry_of_its_own_leave_the_job_undone(
         app.send_task("report", **{limit: 2}).get(timeout=LONG)
     # The child may have been killed before its release.
     kunci.advance(31)
+    kunci.advance(PAUSE)
     STAY.unlink()
     with worker():
-        assert app.send_task("report", ["retry"]).get(timeout=LONG).startswith("reported")
+        sent = app.send_task("report", ["retry"])
+        until(lambda: any("cause=celery.exceptions.Retry" in it.request for it in kunci.journal()))
+        kunci.advance(PAUSE)
+        assert sent.get(timeout=2 * LONG).startswith("reported")
 
 
 @pytest.mark.parametrize("how", ["soft limit", "revoke", "cold shutdown"])
@@ -170,6 +220,8 @@ def test_a_stopped_task_keeps_its_lock_while_it_cleans_up(
             # Celery may end the process before its release.
             process.wait(LONG)
             kunci.advance(31)
+        until(lambda: client.status("nightly-report").holder is None)
+        kunci.advance(PAUSE)
         client.acquire("nightly-report", wait=LONG).release()
 
 
@@ -195,4 +247,5 @@ def test_only_a_warm_shutdown_leaves_the_job_done(
         if is_done:
             STAY.unlink()
         process.wait(LONG)
+    kunci.advance(PAUSE)
     assert (kunci.client().status("nightly-report").lock_delay > 0) is is_done

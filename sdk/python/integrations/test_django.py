@@ -213,19 +213,23 @@ def test_a_request_that_would_wait_for_its_own_transaction_is_refused(client: Cl
 
 
 def test_a_job_is_done_only_if_its_transaction_commits(client: Client) -> None:
-    job = run_once("r", every=HOUR, client=client)(lambda: current_lock().token)
+    job = run_once("r", every=HOUR, retry_after=0, client=client)(lambda: current_lock().token)
     with suppress(KeyError), atomic():
         assert job()
         raise KeyError
     with atomic():
         assert job()
         assert job() is None
+        not_skipped: list[Any] = [{"every": HOUR, "again": True}, {"cron": "@daily"}]
+        for options in not_skipped:
+            with pytest.raises(Busy, match="until this Django transaction ends"):
+                run_once("r", client=client, **options)(pay)()
     assert job() is None
 
 
 @each_database
 def test_a_job_is_undone_with_its_own_savepoint_only(client: Client, alias: str) -> None:
-    job = run_once("r", every=HOUR, client=client)(lambda: pay(alias))
+    job = run_once("r", every=HOUR, retry_after=0, client=client)(lambda: pay(alias))
     with atomic(alias), suppress(KeyError), atomic(alias):
         job()
         raise KeyError
@@ -241,7 +245,7 @@ def test_a_job_is_undone_with_its_own_savepoint_only(client: Client, alias: str)
 def test_a_standby_waits_for_the_transaction_and_takes_a_rollback_over(
     kunci: TestServer, client: Client, commits: bool
 ) -> None:
-    once: Any = run_once("r", every=HOUR, client=client)
+    once: Any = run_once("r", every=HOUR, retry_after=0, client=client)
     with atomic():
         once(pay)()
         standby = on_thread(once(lambda: "ran"))
@@ -251,7 +255,7 @@ def test_a_standby_waits_for_the_transaction_and_takes_a_rollback_over(
 
 
 def test_a_job_is_not_done_if_postgresql_turns_its_commit_into_a_rollback(client: Client) -> None:
-    job = run_once("r", every=HOUR, client=client)(pay)
+    job = run_once("r", every=HOUR, retry_after=0, client=client)(pay)
     with atomic():
         job()
         with suppress(DatabaseError):
@@ -264,7 +268,7 @@ def test_a_job_is_not_done_if_postgresql_turns_its_commit_into_a_rollback(client
 def test_a_job_does_not_stand_by_for_a_lock_or_a_failed_run_of_its_transaction(
     client: Client,
 ) -> None:
-    once: Any = run_once("r", every=HOUR, client=client)
+    once: Any = run_once("r", every=HOUR, retry_after=0, client=client)
     for first in (client.lock("r")(pay), once(lambda: 1 / 0)):
         with atomic():
             with suppress(ZeroDivisionError):
@@ -278,7 +282,7 @@ def test_a_job_does_not_stand_by_for_a_lock_or_a_failed_run_of_its_transaction(
 def test_only_a_new_success_makes_up_for_one_that_a_savepoint_has_undone(
     client: Client, then: str
 ) -> None:
-    once = run_once("r", at_least=HOUR, client=client)
+    once = run_once("r", at_least=HOUR, retry_after=0, client=client)
     calls = {"lock": client.lock("r")(pay), "failure": once(lambda: 1 / 0), "success": once(pay)}
     with atomic():
         with suppress(KeyError), atomic():

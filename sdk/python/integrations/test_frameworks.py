@@ -23,7 +23,7 @@ import jobs
 from kunci_client import Busy, LockLost, current_lock, run_once
 from kunci_client.testing import TestServer
 from servers import running
-from support import HOUR, LONG, SDK, forever, on_loop, python, until, until_waiters
+from support import HOUR, LONG, SDK, forever, freeze_at_noon, on_loop, python, until, until_waiters
 
 EXAMPLES = SDK / "examples" / "integrations"
 
@@ -46,7 +46,7 @@ def run_django_commands(
     commands = Path("shop/management/commands")
     commands.mkdir(parents=True)
     shutil.copy(EXAMPLES / "django_command.py", commands / "report.py")
-    Path("settings.py").write_text('INSTALLED_APPS = ["shop"]')
+    Path("settings.py").write_text('INSTALLED_APPS = ["shop"]\nTIME_ZONE = "Asia/Tokyo"')
     with ExitStack() as stack:
         command = ("-m", "django", "report", "--settings", "settings")
         started = [stack.enter_context(python(kunci, *command)) for _ in range(3)]
@@ -59,17 +59,23 @@ def test_one_of_three_django_commands_takes_a_dead_run_over(kunci: TestServer) -
     def die() -> None:
         until_waiters(kunci, 3, "nightly-report")
         kunci.lose(current_lock())
+        kunci.advance(10)
 
-    once = run_once("nightly-report", every=timedelta(days=1), ttl=HOUR, client=kunci.client())
+    day = freeze_at_noon(kunci)
+    once = run_once("nightly-report", cron="0 3 * * *", tz=UTC, ttl=HOUR, client=kunci.client())
     results = []
     with pytest.raises(LockLost):
         once(lambda: results.append(run_django_commands(kunci, die)))()
     ((codes, output),) = results
     assert (codes, output.count("reported under")) == ([0, 0, 0], 1), output
+    assert f"for {day} 03:00:00+00:00" in output
 
 
 def test_django_commands_fail_if_their_job_cannot_run(kunci: TestServer) -> None:
-    once = run_once("nightly-report", every=timedelta(days=1), client=kunci.client())
+    freeze_at_noon(kunci)
+    once = run_once(
+        "nightly-report", cron="0 3 * * *", tz=UTC, retry_after=0, client=kunci.client()
+    )
     for _ in range(3):
         with pytest.raises(ZeroDivisionError):
             once(lambda: 1 / 0)()
@@ -78,6 +84,7 @@ def test_django_commands_fail_if_their_job_cannot_run(kunci: TestServer) -> None
 
 
 def test_one_of_three_schedulers_runs_the_job(kunci: TestServer, tmp_path: Path) -> None:
+    freeze_at_noon(kunci)
     log = tmp_path / "log"
     with log.open("a") as file, ExitStack() as stack:
         for _ in range(3):

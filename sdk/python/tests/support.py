@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
+from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 from threading import Thread
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
@@ -81,6 +82,15 @@ def holder(kunci: TestServer, resource: str = "r") -> str | None:
     with kunci.client() as client:
         found = client.status(resource).holder
     return found.owner if found else None
+
+
+def freeze_at_noon(kunci: TestServer) -> date:
+    """Stops the server's clock at about 12:30 UTC tomorrow, and returns that day."""
+    kunci.freeze()
+    now = datetime.now(UTC)
+    noon = now.replace(hour=12, minute=30, second=0) + timedelta(days=1)
+    kunci.advance(noon - now)
+    return noon.date()
 
 
 def until_waiters(kunci: TestServer, count: int, resource: str = "r") -> None:

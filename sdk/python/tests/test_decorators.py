@@ -4,13 +4,14 @@ import asyncio
 import functools
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import contextmanager
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from kunci_client import AsyncClient, Client
+from kunci_client import AsyncClient, Client, Invalid, current_lock, run_once
 from kunci_client.testing import TestServer
-from support import holder, on_loop
+from support import HOUR, called, holder, on_loop
 
 
 async def coroutine(*_: object) -> None:
@@ -65,6 +66,45 @@ def test_each_call_of_a_decorated_function_holds_the_lock(kunci: TestServer) -> 
             return (owner for owner in [holder(kunci)])
 
         assert [*job(), holder(kunci), *job()] == ["job", None, "job"]
+
+
+@pytest.mark.parametrize("kind", [Client, AsyncClient])
+@on_loop
+async def test_a_decorator_fills_its_names_from_the_arguments(kunci: TestServer, kind: Any) -> None:
+    def names(order: Any, /, shop: str = "eu") -> list[str]:
+        return list(observer.list("").locks)
+
+    async def names_async(order: Any, /, shop: str = "eu") -> list[str]:
+        return names(order)
+
+    observer, body = kunci.client(), names if kind is Client else names_async
+    client: Any = kunci.client() if kind is Client else kunci.async_client()
+    name = "{{{shop}}}/{order.id:02}"
+    locks = client.lock(name), client.lock_all(iter([name])), client.lock_any([name], 1)
+    for locked in (decorate(body) for decorate in locks):
+        assert await called(locked, SimpleNamespace(id=7)) == ["{eu}/07"]
+        assert await called(locked, SimpleNamespace(id=8), shop="us") == ["{us}/08"]
+
+
+def test_each_name_of_a_template_is_a_job_of_its_own(kunci: TestServer) -> None:
+    @run_once("report/{customer}", every=HOUR, client=kunci.client())
+    def report(customer: object) -> str:
+        return current_lock().resource
+
+    assert list(map(report, "aba")) == ["report/a", "report/b", None]
+    with pytest.raises(Invalid, match=r"its address.*\{customer\.id\}"):
+        report(object())
+    with pytest.raises(Invalid, match="has the character"):
+        report("a\nb")
+
+
+@pytest.mark.parametrize(
+    "name", ["r/{client}", "r/{}", "r/{0}", "r/{customer:{width}}", "r/{", "}"]
+)
+def test_a_template_that_cannot_be_filled_is_refused_at_once(name: str) -> None:
+    for decorate in (run_once(name, every=HOUR), Client("127.0.0.1:1").lock(name)):
+        with pytest.raises(Invalid, match="for a literal brace"):
+            decorate(lambda customer: None)
 
 
 def test_a_wrapper_that_runs_its_coroutine_to_the_end_holds_the_lock(kunci: TestServer) -> None:

@@ -1,19 +1,44 @@
 """The decorator `run_once`, on plain and on async functions."""
 
 import asyncio
+import os
 import re
 import signal
 import sys
 import time
 from collections.abc import Callable
-from datetime import UTC, datetime, timedelta
+from concurrent.futures import Future
+from datetime import UTC, datetime, timedelta, timezone
+from pathlib import Path
 from typing import Any
+from zoneinfo import ZoneInfo
 
 import pytest
 
-from kunci_client import AttemptsUsed, Busy, Invalid, LockLost, Unrecorded, current_lock, run_once
+from kunci_client import (
+    AttemptsUsed,
+    Busy,
+    Invalid,
+    LockLost,
+    OtherSchedule,
+    Unrecorded,
+    current_lock,
+    run_once,
+)
+from kunci_client import _calendar as calendar
 from kunci_client.testing import TestServer
-from support import HOUR, LONG, forever, holder, on_loop, on_thread, python, until, until_waiters
+from support import (
+    HOUR,
+    LONG,
+    forever,
+    freeze_at_noon,
+    holder,
+    on_loop,
+    on_thread,
+    python,
+    until,
+    until_waiters,
+)
 
 Once = Callable[..., Any]
 
@@ -26,7 +51,13 @@ def once(kunci: TestServer, request: pytest.FixtureRequest) -> Once:
         async def job() -> object:
             return body()
 
-        options: Any = {"client": kunci.client(), "every": 800, "ttl": HOUR, **given}
+        options: Any = {
+            "client": kunci.client(),
+            "every": 800,
+            "ttl": HOUR,
+            "retry_after": 0,
+            **given,
+        }
         decorate = run_once("r", **options)
         return decorate(body)() if request.param == "plain" else asyncio.run(decorate(job)())
 
@@ -77,6 +108,94 @@ def test_the_refusal_of_an_old_node_says_to_upgrade(kunci: TestServer, once: Onc
         once(pytest.fail)
 
 
+def test_the_refusal_of_a_calendar_does_not_say_to_upgrade(once: Once) -> None:
+    for given in ({"cron": "0 25 * * *", "tz": UTC}, {"cron": "@daily", "tz": "Europe/Atlantis"}):
+        with pytest.raises(Invalid, match=r"25|Atlantis") as invalid:
+            once(pytest.fail, every=None, **given)
+        assert "too old" not in str(invalid.value)
+
+
+def test_the_scheduled_time_has_the_offset_of_its_zone(kunci: TestServer, once: Once) -> None:
+    day, zone = freeze_at_noon(kunci), ZoneInfo("Asia/Tokyo")
+    at = once(lambda: current_lock().scheduled_at, every=None, cron="0 5 * * *", tz=zone)
+    assert at.isoformat() == f"{day}T05:00:00+09:00"
+
+
+@pytest.mark.parametrize(
+    ("variable", "link", "file", "zone"),
+    [
+        ("/usr/share/zoneinfo/Asia/Tokyo", "zoneinfo/Iceland", None, "Asia/Tokyo"),
+        ("", "zoneinfo/Iceland", None, "UTC"),
+        (":/etc/localtime", "../usr/share/zoneinfo/Asia/Tokyo", "Iceland", "Asia/Tokyo"),
+        (None, "/var/db/timezone/zoneinfo/Asia/Tokyo", None, "Asia/Tokyo"),
+        (None, ".", "Asia/Tokyo", "Asia/Tokyo"),
+        (None, None, None, "UTC"),
+        (None, ".", None, None),
+    ],
+)
+def test_the_default_zone_is_found_or_asked_for(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    variable: str | None,
+    link: str | None,
+    file: str | None,
+    zone: str | None,
+) -> None:
+    monkeypatch.setattr(calendar, "_ETC", tmp_path)
+    monkeypatch.delenv("TZ", raising=False)
+    if variable is not None:
+        monkeypatch.setenv("TZ", variable)
+    if link:
+        (tmp_path / "localtime").symlink_to(link)
+    if file:
+        (tmp_path / "timezone").write_text(f"{file}\n")
+    if zone:
+        assert calendar.default_zone("@daily") == zone
+    else:
+        with pytest.raises(Invalid, match="such as tz="):
+            calendar.default_zone("@daily")
+
+
+def test_windows_is_taken_for_utc_only_if_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.delenv("TZ", raising=False)
+        patch.setattr(sys, "platform", "win32")
+        patch.setattr(time, "timezone", 0)
+        patch.setattr(time, "daylight", 0)
+        assert calendar.default_zone("@daily") == "UTC"
+        patch.setattr(time, "daylight", 1)
+        with pytest.raises(Invalid, match="such as tz="):
+            calendar.default_zone("@daily")
+
+
+def test_only_a_period_says_that_it_has_a_terminal(
+    kunci: TestServer, sent: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(os, "isatty", lambda descriptor: descriptor == 2)
+    schedules: dict[str, Any] = {"every": HOUR, "at_least": HOUR, "cron": "@daily"}
+    for name, value in schedules.items():
+        run_once(name, client=kunci.client(), **{name: value})(list)()
+    assert {line.split()[1] for line in sent if " terminal=true" in line} == {"every"}
+
+
+def test_an_exit_and_a_failed_future_are_causes_too(kunci: TestServer, sent: list[str]) -> None:
+    future = Future[None]()
+    once: Any = run_once("r", every=HOUR, retry_after=0, client=kunci.client())
+    once(lambda: future)()
+    future.set_exception(KeyError("private"))
+    with pytest.raises(SystemExit):
+        once(sys.exit)("private")
+    assert set(re.findall(r"cause=(\S+)", " ".join(sent))) == {"KeyError", "SystemExit"}
+
+
+def test_another_schedule_has_an_error_that_is_not_busy(kunci: TestServer, once: Once) -> None:
+    kunci.freeze()
+    once(list)
+    with pytest.raises(OtherSchedule) as other:
+        once(pytest.fail, every=HOUR)
+    assert not isinstance(other.value, Busy)
+
+
 def test_used_attempts_have_an_error_of_their_own(once: Once) -> None:
     with pytest.raises(ZeroDivisionError):
         once(lambda: 1 / 0, attempts=1)
@@ -124,7 +243,7 @@ def test_a_job_does_not_stand_by_for_itself(kunci: TestServer) -> None:
 
 
 def test_a_job_that_releases_its_own_lock_is_told_that_it_is_not_done(kunci: TestServer) -> None:
-    once = run_once("r", every=HOUR, client=kunci.client())
+    once = run_once("r", every=HOUR, retry_after=0, client=kunci.client())
     with pytest.raises(Unrecorded, match="released its own lock"):
         once(lambda: current_lock().release())()
     once(lambda: current_lock().release(close_for=1))()
@@ -216,14 +335,17 @@ def test_mistakes_are_refused_where_the_job_is_defined() -> None:
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({}, "neither every nor at_least.*such as every="),
+        ({}, "none of cron, every and at_least.*such as cron="),
         ({"every": 60, "at_least": 30}, "leave out at_least"),
         ({"every": 0}, "every is 0.*such as every="),
         ({"at_least": timedelta(microseconds=1)}, "each call would run"),
         ({"every": "1d"}, "expected seconds as a number"),
         ({"every": -60}, "expected seconds, from"),
-        ({"attempts": 2}, "every is missing"),
-        ({"at_least": 60, "attempts": 2}, "every is missing"),
+        ({"cron": "@daily", "every": 60}, "leave out every"),
+        ({"every": 60, "tz": "UTC"}, "leave out tz"),
+        ({"cron": "@daily", "tz": timezone(timedelta(hours=1))}, "such as tz="),
+        ({"every": 60, "retry_after": -1}, "expected seconds, from"),
+        ({"every": 60, "again": "false"}, "expected True or False"),
         *[({"every": 60, "attempts": it}, "from 1 to 1000") for it in (0, 1_001, True, 2.0, "2")],
         ({"every": 60, "shared": True}, "one holder"),
         ({"every": 60, "wait": 0}, "write fail_if_busy=True"),

@@ -45,7 +45,7 @@ WAYS = ["decorator", "once", "election"]
 def call_locked(way: str, client: Client | AsyncClient, body: Any) -> Any:
     if way == "election":
         return client.election("r", ttl=HOUR).run(body)
-    once: Any = run_once("r", every=HOUR, client=client, ttl=HOUR)
+    once: Any = run_once("r", every=HOUR, retry_after=0, client=client, ttl=HOUR)
     return (once if way == "once" else client.lock("r", ttl=HOUR))(body)()
 
 
@@ -178,13 +178,16 @@ def test_a_job_is_done_only_if_its_future_succeeds(
     kunci: TestServer, end: Callable[[object], object], is_done: bool
 ) -> None:
     with kunci.client() as client:
-        end(run_once("r", at_least=HOUR, client=client)(lambda: Future[None]())())
+        end(run_once("r", at_least=HOUR, retry_after=0, client=client)(lambda: Future[None]())())
     status = kunci.client().status("r")
     assert (status.holder, status.lock_delay > 0) == (None, is_done)
 
 
 def test_a_job_whose_future_fails_before_it_is_returned_is_not_done(kunci: TestServer) -> None:
-    failed, once = Future[None](), run_once("r", at_least=HOUR, client=kunci.client())
+    failed, once = (
+        Future[None](),
+        run_once("r", at_least=HOUR, retry_after=0, client=kunci.client()),
+    )
     failed.set_exception(KeyError())
     assert once(lambda: failed)() is failed
     assert once(lambda: "ran")() == "ran"
@@ -348,7 +351,7 @@ async def test_a_job_does_not_stand_by_on_the_loop_that_its_task_needs(kunci: Te
 
 def test_a_job_whose_lock_is_released_early_is_not_done(kunci: TestServer) -> None:
     client = kunci.client()
-    once = run_once("r", every=HOUR, client=client)
+    once = run_once("r", every=HOUR, retry_after=0, client=client)
     with ThreadPoolExecutor() as pool:
         future = once(lambda: pool.submit(client.lock("r", wait=LONG)(lambda: 1 / 0)))()
         assert future

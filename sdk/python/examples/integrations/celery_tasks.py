@@ -1,11 +1,9 @@
-"""A Celery task that succeeds once a day, however often it is sent or delivered.
+"""A Celery task that succeeds once each night, however often it is sent or delivered.
 
 Set `CELERY_BROKER_URL` and `KUNCI_ENDPOINTS`, and run `celery --app celery_tasks worker --beat` on
 each machine. One copy of the task runs the job. The others are retried until it is done, and one of
 them takes over if that run fails or dies.
 """
-
-from datetime import timedelta
 
 from celery import Celery
 from celery.schedules import crontab
@@ -22,7 +20,11 @@ from kunci_client import (
 )
 
 app = Celery()
-app.conf.beat_schedule = {"nightly": {"task": "report", "schedule": crontab(hour=3, minute=0)}}
+app.conf.timezone = "Europe/Berlin"
+
+# Beat and kunci share this calendar. Both read it in the app's zone, whatever the machine's is.
+NIGHTLY = crontab(hour=3, minute=0, app=app)
+app.conf.beat_schedule = {"nightly": {"task": "report", "schedule": NIGHTLY}}
 
 
 @app.task(
@@ -37,8 +39,10 @@ app.conf.beat_schedule = {"nightly": {"task": "report", "schedule": crontab(hour
     retry_backoff=True,
     retry_backoff_max=60,
 )
-# With `fail_if_busy`, a copy stands by as a retry, and leaves the pool to other tasks.
-@run_once("nightly-report", every=timedelta(days=1), fail_if_busy=True)
+# With `fail_if_busy`, a copy stands by as a retry, and leaves the pool to other tasks. It is also
+# `Busy` during the pause after a failed run.
+@run_once("nightly-report", cron=NIGHTLY, fail_if_busy=True)
 def report(topic: str = "sales") -> str:
     """Writes the report. If it is done already, the task succeeds with the result `None`."""
-    return f"reported {topic} under token {current_lock().token}"
+    lock = current_lock()
+    return f"reported {topic} under token {lock.token} for {lock.scheduled_at}"

@@ -1,10 +1,9 @@
 """A Django management command that runs on one of the machines whose cron starts it.
 
-Save it as `management/commands/report.py` in an app, set `KUNCI_ENDPOINTS`, and run
-`python manage.py report` once a day. The other machines stand by, and take over if the run fails.
+Save it as `management/commands/report.py` in an app, set `KUNCI_ENDPOINTS`, and give each machine
+the crontab line `0 3 * * * python manage.py report`. One machine runs it. The others stand by, and
+take over if the run fails.
 """
-
-from datetime import timedelta
 
 from django.core.management.base import BaseCommand
 
@@ -14,7 +13,10 @@ from kunci_client import current_lock, run_once
 class Command(BaseCommand):
     """The nightly report."""
 
-    @run_once("nightly-report", every=timedelta(days=1))
+    # `tz` is the zone of the machines' cron. The default would be Django's `TIME_ZONE`, which
+    # Django makes the zone of its process, and which cron doesn't know.
+    @run_once("nightly-report", cron="0 3 * * *", tz="UTC")
     def handle(self, *args: object, **options: object) -> None:
         """Writes the report. The command exits with 0 only if some machine has done the job."""
-        self.stdout.write(f"reported under token {current_lock().token}")
+        lock = current_lock()
+        self.stdout.write(f"reported under token {lock.token} for {lock.scheduled_at}")

@@ -3,7 +3,7 @@
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
-from functools import wraps
+from functools import partial, wraps
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
@@ -11,6 +11,7 @@ from ._async.held import AsyncHeldLock
 from ._callables import is_generator
 from ._held import Holding
 from ._names import wrong_type
+from ._template import NameTemplate
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
@@ -28,9 +29,9 @@ class _Block(Generic[T]):
     # it, and so release the lock in the middle of the block.
     _lock: Any
 
-    def __init__(self, acquire: Callable[[], T]) -> None:
-        self._acquire = acquire
-        self._unused = [acquire]
+    def __init__(self, names: object, acquire: Callable[[Any], T]) -> None:
+        self._names, self._acquire = names, acquire
+        self._unused = [partial(acquire, names)]
 
     def _use_once(self) -> Callable[[], T]:
         try:
@@ -84,10 +85,11 @@ class LockBlock(_Block[T]):
 
     def __call__(self, function: F) -> F:
         refuse_deferred(function)
+        template = NameTemplate(self._names, function)
 
         @wraps(function)
         def locked(*args: object, **kwargs: object) -> object:
-            with LockBlock[Any](self._acquire) as lock:
+            with LockBlock[Any](template.fill(args, kwargs), self._acquire) as lock:
                 return finished(lock, function, function(*args, **kwargs))
 
         return cast(F, locked)
@@ -123,10 +125,11 @@ class AsyncLockBlock(_Block[Awaitable[T]]):
 
     def __call__(self, function: A) -> A:
         refuse_generator(function)
+        template = NameTemplate(self._names, function)
 
         @wraps(function)
         async def locked(*args: object, **kwargs: object) -> object:
-            async with AsyncLockBlock[Any](self._acquire) as lock:
+            async with AsyncLockBlock[Any](template.fill(args, kwargs), self._acquire) as lock:
                 return await finished_async(lock, function(*args, **kwargs))
 
         return cast(A, locked)

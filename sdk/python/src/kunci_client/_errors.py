@@ -123,8 +123,8 @@ class Busy(Refused):
     """A job didn't run here, and isn't done.
 
     `code` is `closed` if an operator or a restore has closed its name, `timed_out` if a standby's
-    wait is over, or `attempts_used`. With `fail_if_busy` it may also be `held`, `lock_delay` or
-    `waiters_ahead`.
+    wait is over, or `attempts_used`. With `fail_if_busy` it may also be `held`, `waiters_ahead` or
+    `lock_delay`. The last one includes the pause after a failed run.
     """
 
 
@@ -132,6 +132,13 @@ class AttemptsUsed(Busy):
     """All attempts of a job have failed in this period. `kunci open` gives it new ones.
 
     A task queue shouldn't retry this: the retry would wait for the next period, and take its run.
+    """
+
+
+class OtherSchedule(Refused):
+    """A job didn't run, because it has just succeeded by another schedule than this call's.
+
+    Two jobs share a name, or the schedule is being changed. This isn't `Busy`: don't retry it.
     """
 
 

@@ -4,6 +4,7 @@ import asyncio
 import inspect
 import sys
 from collections.abc import Callable
+from datetime import datetime
 from functools import partial
 from types import AsyncGeneratorType, GeneratorType, TracebackType
 from typing import NoReturn, TypeAlias
@@ -68,6 +69,15 @@ class Holding:
     def owner(self) -> str:
         """The owner, as other clients see it. An adopted lock names the owner of its client."""
         return self._lease.owner
+
+    @property
+    def scheduled_at(self) -> datetime | None:
+        """The time that the run of a job with `cron` stands for, or else `None`.
+
+        It has the offset of the calendar's zone. Every attempt gets the same time, so it serves as
+        an idempotency key, and as the date of a report.
+        """
+        return self._lease.scheduled_at
 
     @property
     def queue_length(self) -> int:

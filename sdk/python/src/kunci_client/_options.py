@@ -125,11 +125,11 @@ class Settings:
         self.owner = _optional_id("the owner", options.get("owner"))
         retry_timeout = options.get("retry_timeout", _RETRY_TIMEOUT_DEFAULT)
         self.retry_timeout = nanoseconds("retry_timeout", retry_timeout) / SECOND
-        self.best_effort = _switch("best_effort", options.get("best_effort", False))
-        self.discover = _switch("discover", options.get("discover", True))
+        self.best_effort = switch("best_effort", options.get("best_effort", False))
+        self.discover = switch("discover", options.get("discover", True))
         self.guard = find_guard()
         sessions = options.get("sessions")
-        self.sessions = bool(self.guard) if sessions is None else _switch("sessions", sessions)
+        self.sessions = bool(self.guard) if sessions is None else switch("sessions", sessions)
         self.clock = options.get("clock") or system_clock()
         if not callable(self.clock):
             raise wrong_type("clock", self.clock, "a function that returns nanoseconds")
@@ -176,11 +176,19 @@ Mode: TypeAlias = Literal["exclusive", "shared"] | tuple[int, int]
 
 
 class Schedule(NamedTuple):
-    """How long a job stays done. It has either a period or a time."""
+    """What the start of a job says. It has one of a calendar, a period and a time."""
 
+    cron: str | None = None
+    tz: str | None = None
     every_ms: int | None = None
-    attempts: int | None = None
     at_least_ms: int | None = None
+    attempts: int | None = None
+    retry_after_ms: int | None = None
+    is_again: bool = False
+    has_terminal: bool = False
+
+    def has_times_of(self, other: "Schedule") -> bool:
+        return (self.cron, self.tz, self.every_ms) == (other.cron, other.tz, other.every_ms)
 
 
 # What a release says: for how many ns after its grant the resource stays closed, or that the run
@@ -333,7 +341,7 @@ def _check_mode(options: LockOptions) -> Mode:
             raise Invalid(f"permits is {found!r}: expected (k, n), 1 <= k <= n <= {_PERMITS_MAX}")
 
 
-def _switch(name: str, found: object) -> bool:
+def switch(name: str, found: object) -> bool:
     # A text such as "false" would otherwise turn it on.
     if not isinstance(found, bool):
         raise Invalid(f"{name} is {found!r}: expected True or False")

@@ -8,6 +8,7 @@ import base64
 import re
 from contextlib import suppress
 from dataclasses import dataclass, field
+from datetime import datetime
 from functools import lru_cache
 from typing import TypeAlias
 from urllib.parse import unquote_to_bytes
@@ -114,10 +115,16 @@ def acquire(
 
 
 def _scheduled(schedule: Schedule) -> str:
-    if schedule.every_ms is None:
-        return f" at_least={_seconds(schedule.at_least_ms or 0)}"
-    attempts = "" if schedule.attempts is None else f" attempts={schedule.attempts}"
-    return f" every={_seconds(schedule.every_ms)}{attempts}"
+    texts = {"cron": schedule.cron, "tz": schedule.tz, "attempts": schedule.attempts}
+    times = {
+        "every": schedule.every_ms,
+        "at_least": schedule.at_least_ms,
+        "retry_after": schedule.retry_after_ms,
+    }
+    flags = {"again": schedule.is_again, "terminal": schedule.has_terminal}
+    fields = [f" {name}={_seconds(ms)}" for name, ms in times.items() if ms is not None]
+    fields += [f" {name}={_encode(str(text))}" for name, text in texts.items() if text is not None]
+    return "".join(fields + [f" {name}=true" for name, is_set in flags.items() if is_set])
 
 
 def renew(resource: str, lease_id: str, ttl_ms: int | None = None) -> Request:
@@ -125,9 +132,13 @@ def renew(resource: str, lease_id: str, ttl_ms: int | None = None) -> Request:
     return Request(resource, f"N {_encode(resource)} {lease_id}{ttl}")
 
 
-def release(resource: str, lease_id: str, close_ms: int = 0, proof: Proof | None = None) -> Request:
-    close = f" close={_seconds(close_ms)}" if close_ms else ""
-    return Request(resource, f"R {_encode(resource)} {lease_id}{close}{_in_session(proof)}")
+def release(
+    resource: str, lease_id: str, close_ms: int = 0, proof: Proof | None = None, cause: str = ""
+) -> Request:
+    named = f" close={_seconds(close_ms)}" if close_ms else ""
+    if cause:
+        named += f" cause={_encode(cause)}"
+    return Request(resource, f"R {_encode(resource)} {lease_id}{named}{_in_session(proof)}")
 
 
 def release_as_done(resource: str, lease_id: str, proof: Proof | None = None) -> Request:
@@ -192,6 +203,7 @@ class Granted:
     end_age_ms: int | None = None
     # What the lease has got of a pool.
     members: tuple[str, ...] = ()
+    scheduled_at: datetime | None = None
 
     def is_usable(self) -> bool:
         """Says whether the tokens are within their bounds, and the lease id may go into a line."""
@@ -422,6 +434,14 @@ class _Fields(dict[str, str]):
     def number_or(self, name: str, default: int) -> int:
         return self.number(name) if name in self else default
 
+    def time_if(self, name: str) -> datetime | None:
+        if name not in self:
+            return None
+        with suppress(ValueError):
+            if (time := datetime.fromisoformat(self.text(name))).tzinfo:
+                return time
+        raise BadAnswer(name)
+
     def parts(self, name: str) -> list[str]:
         return self[name].split(",") if self.get(name) else []
 
@@ -437,7 +457,10 @@ def _outcome(result: str, op: str, fields: _Fields) -> Outcome:
             ttl_ms, is_repeated = fields.number("ttl_ms"), fields.flag("repeated")
             lost, end_age_ms = fields.number_if("lost"), fields.number_if("end_age_ms")
             members = tuple(_decode("resources", raw) for raw in fields.parts("resources"))
-            return Granted(token, lease_id, ttl_ms, is_repeated, epoch, lost, end_age_ms, members)
+            at = fields.time_if("scheduled_at")
+            return Granted(
+                token, lease_id, ttl_ms, is_repeated, epoch, lost, end_age_ms, members, at
+            )
         case "R":
             return Released(fields.flag("already"))
         case "N":

@@ -63,6 +63,8 @@ class Work:
             alert("the lock on %r was lost (%s) under its future", self._lease.resource, loss)
         if any(map(may_have_left_work, errors)):
             self._lock._let_expire("its future was cancelled or timed out, and its work may go on")
+        if errors and self._lock._block_closing == "done":
+            self._lease.note_failure(errors[0])
         self._end(0 if errors or loss else self._lock._block_closing)
         return None
 

@@ -54,7 +54,7 @@ class AsyncClient(_BaseClient):
         """
         refuse_bare_decorator(resource)
         return AsyncLockBlock(
-            lambda: self.acquire(resource, wait=wait, request_id=request_id, **options)
+            resource, lambda name: self.acquire(name, wait=wait, request_id=request_id, **options)
         )
 
     async def acquire(
@@ -98,7 +98,8 @@ class AsyncClient(_BaseClient):
         """Holds the lock of `acquire_all` during an `async with` block, as `lock` does."""
         refuse_bare_decorator(resources)
         return AsyncLockBlock(
-            lambda: self.acquire_all(resources, wait=wait, request_id=request_id, **options)
+            resources,
+            lambda names: self.acquire_all(names, wait=wait, request_id=request_id, **options),
         )
 
     async def acquire_all(
@@ -140,7 +141,10 @@ class AsyncClient(_BaseClient):
         """Holds the lock of `acquire_any` during an `async with` block, as `lock` does."""
         refuse_bare_decorator(resources)
         return AsyncLockBlock(
-            lambda: self.acquire_any(resources, count, wait=wait, request_id=request_id, **options)
+            resources,
+            lambda names: self.acquire_any(
+                names, count, wait=wait, request_id=request_id, **options
+            ),
         )
 
     async def acquire_any(

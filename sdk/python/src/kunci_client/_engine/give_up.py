@@ -34,7 +34,9 @@ def give_back(
         chore = (
             release_as_done(lease)
             if closing == "done"
-            else release(lease.keeper.links, lease.resource, lease, lease.session, closing)
+            else release(
+                lease.keeper.links, lease.resource, lease, lease.session, closing, lease.cause
+            )
         )
         task = lease.engine.start_chore(chore, on_done if is_awaited else None)
         lease.release = task if is_awaited else None

@@ -196,6 +196,7 @@ class Keeper:
             timing=wanted.timing,
             lock_delay=wanted.lock_delay,
             facts=facts,
+            scheduled_at=grant.scheduled_at,
         )
         self._by_grant.setdefault(grant.token, []).append(lease)
         return lease

@@ -8,6 +8,7 @@ import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -22,6 +23,8 @@ from .base import BaseEngine
 if TYPE_CHECKING:
     from .keeper import Keeper
     from .session import Session
+
+_CAUSE_LENGTH_MAX = 256
 
 
 class End(NamedTuple):
@@ -52,6 +55,9 @@ class Lease:
     lock_delay: int
     facts: Facts
     queue_length: int = 0
+    scheduled_at: datetime | None = None
+    # Why its job's run has failed. The release says so.
+    cause: str = ""
     # The keeper makes this for the first renewal.
     renewal: wire.Request | None = None
     # The caller has the request id or a `Transferred`, so another call can get the same grant.
@@ -83,6 +89,11 @@ class Lease:
             if not end.is_by_holder:
                 spend_reserve()
             self._ends.append(end)
+
+    def note_failure(self, error: BaseException) -> None:
+        """Makes the error's type the cause. Its message may hold a secret."""
+        name = f"{type(error).__module__}.{type(error).__qualname__}"
+        self.cause = name.removeprefix("builtins.")[:_CAUSE_LENGTH_MAX]
 
     def look(self) -> tuple[State, int]:
         """Returns the state and the remaining time, by the clock."""

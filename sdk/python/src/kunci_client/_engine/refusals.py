@@ -12,6 +12,7 @@ from .._errors import (
     Invalid,
     KunciError,
     LeaseEnded,
+    OtherSchedule,
     Refused,
     Retry,
     TimedOut,
@@ -38,6 +39,7 @@ _DECIDING = NOT_GRANTED | {
     "unauthenticated",
     "forbidden",
     "other_mode",
+    "other_schedule",
     "timed_out",
     "cancelled",
     "lease_ended",
@@ -144,6 +146,8 @@ def error_of(outcome: wire.Outcome) -> KunciError:
             return Cancelled("the server cancelled the request", code=code, retry=Retry.ANYTIME)
         case "invalid" | "out_of_policy":
             return Invalid(message, code=code)
+        case "other_schedule":
+            return OtherSchedule(message, code=code)
         case _ if code in NOT_GRANTED:
             after = Retry.ANYTIME if outcome.delay_ms is None else outcome.delay_ms / 1_000
             return Refused(message, code=code, retry=after)

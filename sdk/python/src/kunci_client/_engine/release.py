@@ -22,11 +22,16 @@ _Releasable = Lease | wire.Granted | Transferred
 
 
 async def release(
-    links: Links, resource: str, lease: _Releasable, session: Session | None, close_for: int = 0
+    links: Links,
+    resource: str,
+    lease: _Releasable,
+    session: Session | None,
+    close_for: int = 0,
+    cause: str = "",
 ) -> KunciError | None:
     """Releases a lease within 5 s, or returns why not."""
     try:
-        request = wire.release(resource, lease.lease_id, close_for // MS, _proof(session))
+        request = wire.release(resource, lease.lease_id, close_for // MS, _proof(session), cause)
         outcome = await retry_briefly(links, request, also_after=is_not_here)
         if isinstance(outcome, wire.Released):
             return None
@@ -34,13 +39,16 @@ async def release(
             return LockLost(resource, lease.token, loss)
         raise error_of(outcome)
     except KunciError as error:
+        if cause and isinstance(error, Invalid):
+            # A cause is only a note, which a node may be too old for.
+            return await release(links, resource, lease, session, close_for)
         if close_for and isinstance(error, Invalid):
             # The policy allows no such time. The lease goes on, and nobody renews it.
             return await release(links, resource, lease, session) or error.with_traceback(None)
         then = "its lease will expire"
         if session and not session.facts.loss:
             then = "the client keeps trying"
-            session.while_kept(_release_later(links, resource, lease, session, close_for))
+            session.while_kept(_release_later(links, resource, lease, session, close_for, cause))
         warn("the lock on %r wasn't released, so %s: %s", resource, then, str(error))
         return error.with_traceback(None)
 
@@ -64,18 +72,23 @@ async def release_as_done(lease: Lease) -> Unrecorded | None:
 
 
 async def _release_later(
-    links: Links, resource: str, lease: _Releasable, session: Session, closing: Closing
+    links: Links,
+    resource: str,
+    lease: _Releasable,
+    session: Session,
+    closing: Closing,
+    cause: str = "",
 ) -> None:
     if closing == "done":
         request = wire.release_as_done(resource, lease.lease_id, session.proof)
     else:
-        request = wire.release(resource, lease.lease_id, closing // MS, session.proof)
+        request = wire.release(resource, lease.lease_id, closing // MS, session.proof, cause)
 
-    def is_close_refused(outcome: wire.Outcome) -> bool:
-        return closing != 0 and isinstance(error_of(outcome), Invalid)
+    def is_field_refused(outcome: wire.Outcome) -> bool:
+        return bool(closing or cause) and isinstance(error_of(outcome), Invalid)
 
-    outcome = await retry_slowly(links, request, lambda it: _is_answer(it) or is_close_refused(it))
-    if is_close_refused(outcome):
+    outcome = await retry_slowly(links, request, lambda it: _is_answer(it) or is_field_refused(it))
+    if is_field_refused(outcome):
         await _release_later(links, resource, lease, session, 0)
 
 

@@ -21,10 +21,10 @@ def unless_done(resource: str) -> Iterator[None]:
             f"{message}: {advice}", code="timed_out", certainty=error.certainty, retry=error.retry
         ) from None
     except Invalid as error:
-        if error.code != "invalid":
+        if error.code != "invalid" or str(error).startswith(("invalid: cron: ", "invalid: tz: ")):
             raise
-        # The client has checked all that a node with jobs would check.
-        advice = "a node that is too old for jobs says this, so upgrade the nodes first"
+        # The client has checked all that a node would check, except for the calendar.
+        advice = "a node that is too old for this job says this, so upgrade the nodes first"
         raise Invalid(f"{error}; {advice}", code=error.code) from None
     except Refused as error:
         if error.code == "done":

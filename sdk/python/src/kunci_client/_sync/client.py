@@ -50,7 +50,8 @@ class Client(_BaseClient):
 
         As a decorator it holds the lock during each call. It refuses an `async def` and a
         generator with `TypeError`, because their bodies run after the call. If the function returns
-        an unfinished future, the lock is held until that is done.
+        an unfinished future, the lock is held until that is done. A decorator fills a name such as
+        `orders/{order.id}` from each call's arguments, so write `{{` and `}}` for literal braces.
 
         Raises:
             LockLost: The lock was lost before the block ended.
@@ -58,7 +59,8 @@ class Client(_BaseClient):
         """
         refuse_bare_decorator(resource)
         return LockBlock(
-            lambda: self.acquire(resource, wait=wait, request_id=request_id, stop=stop, **options)
+            resource,
+            lambda name: self.acquire(name, wait=wait, request_id=request_id, stop=stop, **options),
         )
 
     def acquire(
@@ -120,9 +122,10 @@ class Client(_BaseClient):
         """Holds the lock of `acquire_all` during a `with` block, as `lock` does."""
         refuse_bare_decorator(resources)
         return LockBlock(
-            lambda: self.acquire_all(
-                resources, wait=wait, request_id=request_id, stop=stop, **options
-            )
+            resources,
+            lambda names: self.acquire_all(
+                names, wait=wait, request_id=request_id, stop=stop, **options
+            ),
         )
 
     def acquire_all(
@@ -171,9 +174,10 @@ class Client(_BaseClient):
         """Holds the lock of `acquire_any` during a `with` block, as `lock` does."""
         refuse_bare_decorator(resources)
         return LockBlock(
-            lambda: self.acquire_any(
-                resources, count, wait=wait, request_id=request_id, stop=stop, **options
-            )
+            resources,
+            lambda names: self.acquire_any(
+                names, count, wait=wait, request_id=request_id, stop=stop, **options
+            ),
         )
 
     def acquire_any(

@@ -6,7 +6,7 @@ from .._django import Transaction, open_transactions
 from .._engine.job import Claim
 from .._errors import Invalid, KunciError, Refused, Retry
 from .._log import alert
-from .._options import Closing, Wait, Wanted
+from .._options import Closing, Schedule, Wait
 from .._state import Loss
 
 if TYPE_CHECKING:
@@ -79,7 +79,7 @@ def take_again(claim: Claim) -> "HeldLock | None":
             continue
         is_covered = names <= set(lock.resources) and held.wanted.mode in ("exclusive", wanted.mode)
         if wanted.schedule:
-            _refuse_start(release, wanted)
+            _refuse_start(release, wanted.schedule)
         if is_covered and not release.closing:
             lock.check()
             release.withdraw()
@@ -94,17 +94,17 @@ def take_again(claim: Claim) -> "HeldLock | None":
     return None
 
 
-def _refuse_start(release: DeferredRelease, wanted: Wanted) -> None:
+def _refuse_start(release: DeferredRelease, schedule: Schedule) -> None:
     """Answers in place of the server, which would let the start stand by for its own transaction.
 
-    Returns only if the job may run again under the lock of its failed run. With a period it may
-    not, because the server has to count each attempt.
+    Returns only if the job may run again under the lock of its failed run. With a calendar or
+    a period it may not, because the server has to count each attempt.
     """
-    held = release.lock._claim.wanted
-    if held.schedule and release.closing:
+    held = release.lock._claim.wanted.schedule
+    if held and held.has_times_of(schedule) and release.closing and not schedule.is_again:
         release.lock.check()
         raise Refused("the job is done when this Django transaction commits", code="done")
-    if not held.schedule or held.schedule.every_ms or held.schedule != wanted.schedule:
+    if release.closing or not schedule.at_least_ms or held != schedule:
         message = "held: its lock is held until this Django transaction ends, so call it after that"
         raise Refused(message, code="held", retry=Retry.ANYTIME)
 
