@@ -25,7 +25,7 @@ fn the_job_of_a_dead_holder_is_busy_and_not_done() {
 fn a_thread_runs_a_job_once_and_may_use_its_client_in_it() {
     node::run_beside(|address| {
         let client = BlockingClient::connect([address])?;
-        let job = client.lock("r").every(s(600));
+        let job = client.lock("r").every(s(600)).retry_after(s(0));
         assert!(client.run_once(&job, |_| client.status("")).is_err());
         assert!(client.run_once(&job, |_| client.status("r"))?.is_some());
         assert!(client.run_once(&job, |_| client.status("r"))?.is_none());
