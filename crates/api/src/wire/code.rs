@@ -86,7 +86,7 @@ codes! {
     /// All attempts of this job's period have failed. `remainingMs` says when the next period begins.
     AttemptsUsed = "attempts_used", 409, "the job has no attempt left", "Find out why its runs fail. Then start it with `--again`, or give it new attempts with `kunci open RESOURCE`.";
     /// The job is done by its own schedule, and this start has another one. `detail` names both.
-    OtherSchedule = "other_schedule", 409, "the job has another schedule", "Give two different jobs two names. If you are changing the schedule, this ends once all machines have the new one.";
+    OtherSchedule = "other_schedule", 409, "the job has another schedule", "Give two different jobs two names. After a change of the schedule, this only keeps the last run from being repeated.";
     /// An operator has closed the resource to new grants. `reason` says why, and `remainingMs` for how long, if the
     /// closure has an end.
     Closed = "closed", 409, "the resource is closed", "Try again once it is open, or ask with `waitTimeoutMs` to queue.";

@@ -59,6 +59,10 @@ pub struct ListedJobBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub last_failure: Option<JobRunBody>,
+    /// The reason of a closure that covers the job's resource. Until that ends, every start fails.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub closed_because: Option<String>,
     /// How many requests wait for the job's resource.
     pub standbys: u64,
     /// In a list of a federation: the name of its cell.

@@ -36,7 +36,7 @@ pub(crate) enum HoldingKind {
     /// The holder released the lease and asked that its resources stay closed, or a restore has ended it. From feature level 10, a
     /// release also says at which time of day that is over, in ms since 1970.
     StaysClosed(Option<u64>),
-    /// The lease was a failed run of a job, whose next attempt has to wait. It has a time of day as [`Self::StaysClosed`] does.
+    /// The standbys of a job wait for the pause after a failed run. It has a time of day as [`Self::StaysClosed`] does.
     Pause(Option<u64>),
 }
 

@@ -190,8 +190,7 @@ impl LockTable {
         match holding.lease() {
             Some(_) => self.end_lease(effects, &holding, LeaseEnding::Expired),
             None => {
-                let next =
-                    (holding.kind == HoldingKind::LockDelay).then(|| self.delay_after_failure(&holding));
+                let next = (holding.kind == HoldingKind::LockDelay).then(|| self.delay_of_job(&holding));
                 self.store.set_holding(&holding.terms.locks, token, next.flatten().as_ref());
             }
         }

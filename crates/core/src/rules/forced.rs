@@ -93,9 +93,8 @@ impl LockTable {
     /// Begins the lock-delay of a forced lease whose holder has stopped, and serves the waiters.
     pub(crate) fn stop_awaiting(&mut self, effects: &mut Effects, delay: &Holding) {
         let until = self.now().plus_ms(delay.terms.lock_delay.as_ms());
-        let rest = (until > self.now())
-            .then(|| delay.with(until, delay.kind))
-            .or_else(|| self.delay_after_failure(delay));
+        let rest =
+            (until > self.now()).then(|| delay.with(until, delay.kind)).or_else(|| self.delay_of_job(delay));
         self.store.set_holding(&delay.terms.locks, delay.token, rest.as_ref());
         self.hand_off(effects, &delay.terms.locks);
     }

@@ -195,7 +195,7 @@ impl LockTable {
         };
         let run = self.end_run(holding, how, close_for, cause);
         let delay = self.delay_after(holding, ending, run.and_then(|run| run.done_until));
-        let delay = delay.or_else(|| run.and_then(|_| self.delay_after_failure(holding)));
+        let delay = delay.or_else(|| self.delay_of_job(holding).filter(|_| how != LeaseEnd::Transferred));
         if matches!(ending, LeaseEnding::Expired | LeaseEnding::Forced(..)) {
             let closed_until = delay.as_ref().map_or(now, |delay| delay.until);
             assert!(

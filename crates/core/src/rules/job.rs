@@ -1,8 +1,8 @@
 //! Decides which start of a job runs, which stand by, and when the job is done.
 //!
 //! A run is an ordinary lease of one resource and a standby an ordinary waiter, so runs never overlap. A success also leaves the delay of a release
-//! with a closing time, which keeps other clients out. Starts go by the job's record instead. A failure leaves a delay too, which is
-//! the pause before the next attempt.
+//! with a closing time, which keeps other clients out. Starts go by the job's record instead. The pause after a failure is a delay
+//! only once a standby waits for its end, so until then it keeps no ordinary holder out.
 //!
 //! Invariants:
 //!
@@ -18,12 +18,13 @@ pub(crate) use runs::RunEnd;
 use crate::records::command::Acquire;
 use crate::records::event::EventKind;
 use crate::records::feature_level::FeatureLevel;
-use crate::records::holding::{Holding, HoldingKind};
+use crate::records::holding::{ENDED_BY_RESTORE, Holding, HoldingKind};
 use crate::records::job::{CurrentRun, Job, JobRefusal, JobStart, RemoveJobReply};
-use crate::records::reply::AcquireRefusal;
+use crate::records::reply::{AcquireRefusal, Obstacle};
 use crate::rules::effects::Effects;
+use crate::rules::restore::closed;
 use crate::state::table::LockTable;
-use kunci_types::{ClientNetwork, ResourceName, ResourceScope};
+use kunci_types::{ClientNetwork, ResourceName, ResourceScope, Wait};
 
 /// How long a record that is due to be forgotten stays, if its job has a run or a standby.
 const KEPT_IN_USE_MS: u64 = 3_600_000;
@@ -68,7 +69,9 @@ impl LockTable {
         let standby_ms = job.standby_ms(at_ms);
         let refusal = self.attempts_refusal(&job, again_in_ms);
         let mut has_left = self.run_of(&job).is_none() && self.end_standbys_of_past_times(effects, &job);
+        let paused = if is_again { Ok(()) } else { self.begin_pause(&job, acquire) };
         self.store.put_job(job);
+        paused?;
         if let Some(refusal) = &refusal {
             // This start may have named fewer attempts than those before it.
             self.dismiss_standbys(effects, name, |_| Some(refusal.clone()));
@@ -129,6 +132,20 @@ impl LockTable {
         Err(AcquireRefusal::Job(JobRefusal::Done { again_in_ms: self.view().remaining_ms_of(delay) }))
     }
 
+    /// Keeps a start from a resource that is free, if its job pauses.
+    fn begin_pause(&mut self, job: &Job, acquire: &Acquire) -> Result<(), AcquireRefusal> {
+        let pause = self.pause_of(job).filter(|_| self.store.shown_occupants(&job.name).is_none());
+        let Some(((until, kind), failed)) = pause.zip(job.last_failure.as_ref()) else { return Ok(()) };
+        if acquire.wait == Wait::Try {
+            let by = Obstacle::Pause { remaining_ms: until.ms_since(self.now()) };
+            return Err(AcquireRefusal::Blocked { resource: job.name.clone(), by });
+        }
+        let delay =
+            closed(acquire.locks.clone(), &failed.run.owner, ENDED_BY_RESTORE, failed.run.token, until);
+        self.put_holding(&Holding { kind, ..delay });
+        Ok(())
+    }
+
     fn end_delay(&mut self, effects: &mut Effects, delay: &Holding) {
         self.store.set_holding(&delay.terms.locks, delay.token, None);
         self.hand_off(effects, &delay.terms.locks);
@@ -166,8 +183,8 @@ impl LockTable {
             |delay: &Holding| job.last_success.as_ref().is_some_and(|last| last.run.token == delay.token);
         // The lock-delay of a failed run stays, because that run may still write.
         let is_of_failure = |delay: &Holding| {
-            job.has_ended_run(delay.token)
-                && (delay.is_pause() || matches!(delay.kind, HoldingKind::StaysClosed(Some(_))))
+            delay.is_pause()
+                || (job.has_ended_run(delay.token) && matches!(delay.kind, HoldingKind::StaysClosed(Some(_))))
         };
         let delay =
             self.holdings_at(name).find(|delay| is_of_success(delay) || is_of_failure(delay)).cloned();

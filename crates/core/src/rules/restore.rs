@@ -151,7 +151,13 @@ pub(crate) fn number(value: &KeyValue) -> Option<i64> {
 
 /// A record that keeps `locks` closed until `until`, or until an operator opens them. It contains no secret of the old lease, and
 /// counts against no caller's limit.
-fn closed(locks: LockSet, owner: &Owner, ttl: Ttl, token: FencingToken, until: ClusterTime) -> Holding {
+pub(crate) fn closed(
+    locks: LockSet,
+    owner: &Owner,
+    ttl: Ttl,
+    token: FencingToken,
+    until: ClusterTime,
+) -> Holding {
     let terms = LeaseTerms {
         request: RequestKey::new(&Caller::Unproven(owner.clone()), &RequestId::from_log(RESTORE_CLOSURE)),
         arguments: RetryFingerprint::of_resource(locks.first()),

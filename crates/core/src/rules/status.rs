@@ -37,7 +37,7 @@ pub struct ResourceStatus {
     pub lock_delay_ms: Option<u64>,
     /// Whether only releases keep it closed for that time, as a job's success does.
     pub is_done: bool,
-    /// Whether that time is the pause of a job after a failed run.
+    /// Whether that time is the pause for which the standbys of a job wait after a failed run.
     pub is_paused: bool,
     /// The first closure that covers it.
     pub closure: Option<ClosureView>,

@@ -28,8 +28,7 @@ impl LockTable {
 
     fn open_resource(&mut self, effects: &mut Effects, resource: &ResourceName) -> OpenReply {
         let holdings = self.store.holdings(resource).into_iter().flat_map(Holdings::iter);
-        let delays: Vec<_> =
-            holdings.filter(|holding| holding.stays_closed() || holding.is_pause()).cloned().collect();
+        let delays: Vec<_> = holdings.filter(|holding| holding.stays_closed()).cloned().collect();
         // All these holdings cover the same resources, because a holding of several resources is exclusive.
         let of_job = self.reopen_job(resource).then(|| resource.clone().into());
         let Some(locks) = delays.first().map(|delay| &delay.terms.locks).or(of_job.as_ref()) else {

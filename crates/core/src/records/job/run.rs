@@ -165,7 +165,7 @@ impl Job {
         if crate::injected::is(crate::injected::Bug::JobRetriesAtOnce) {
             return None;
         }
-        (self.attempts > 0 && !self.has_used_attempts())
+        (!self.is_done && self.attempts > 0 && !self.has_used_attempts())
             .then(|| last.ended_ms.saturating_add(self.retry_after_ms.unwrap_or(usual_ms)))
     }
 

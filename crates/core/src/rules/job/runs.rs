@@ -94,23 +94,30 @@ impl LockTable {
             .then(|| self.now().plus_ms(job.opens_at_ms().saturating_sub(job.time_of_day_ms(self.now()))))
     }
 
-    /// The delay that a failed run leaves once its holder can't work any more: the pause before the next attempt. If the run has only
-    /// repeated a job that is done, the resource is closed as it was before.
-    pub(crate) fn delay_after_failure(&self, ended: &Holding) -> Option<Holding> {
-        let name = ended.terms.locks.first();
-        let job = self.store.job(name).filter(|_| self.feature_level() >= FeatureLevel::SCHEDULES)?;
-        job.last_failure.as_ref().filter(|last| last.run.token == ended.token)?;
-        let (job, now) = (self.current_job(job), self.now());
-        let (until, kind) = if job.is_done {
-            (
-                self.done_until(&job)?,
-                HoldingKind::StaysClosed(Some(job.opens_at_ms().saturating_add(CLOSING_MARGIN_MS))),
-            )
-        } else {
-            let ends_ms = job.retry_at_ms().filter(|_| !self.is_repeat_waiting(name))?;
-            let until = now.plus_ms(ends_ms.saturating_sub(job.time_of_day_ms(now)));
-            (until, HoldingKind::Pause(Some(ends_ms.saturating_add(CLOSING_MARGIN_MS))))
-        };
-        (until > now).then(|| ended.with(until, kind))
+    /// The delay that a job needs once a lease or a lock-delay on its name is over. Its standbys may have to wait for the pause after a
+    /// failure. And if a repeat of a job that is done has failed, the resource is closed as it was before.
+    pub(crate) fn delay_of_job(&self, ended: &Holding) -> Option<Holding> {
+        let (locks, now) = (&ended.terms.locks, self.now());
+        let job =
+            self.store.job(locks.first()).filter(|_| self.feature_level() >= FeatureLevel::SCHEDULES)?;
+        if locks.is_several() || !locks.mode().is_exclusive() {
+            return None;
+        }
+        let job = self.current_job(job);
+        if job.is_done {
+            let is_repeat = job.last_failure.as_ref().is_some_and(|last| last.run.token == ended.token);
+            let until = self.done_until(&job).filter(|until| is_repeat && *until > now)?;
+            let end_ms = job.opens_at_ms().saturating_add(CLOSING_MARGIN_MS);
+            return Some(ended.with(until, HoldingKind::StaysClosed(Some(end_ms))));
+        }
+        let is_awaited = self.standbys_of(&job.name).next().is_some() && !self.is_repeat_waiting(&job.name);
+        self.pause_of(&job).filter(|_| is_awaited).map(|(until, kind)| ended.with(until, kind))
+    }
+
+    /// The end and the kind of the delay that keeps standbys waiting, if a job pauses now.
+    pub(super) fn pause_of(&self, job: &Job) -> Option<(ClusterTime, HoldingKind)> {
+        let (now, end_ms) = (self.now(), job.retry_at_ms()?);
+        let until = now.plus_ms(end_ms.saturating_sub(job.time_of_day_ms(now)));
+        (until > now).then_some((until, HoldingKind::Pause(Some(end_ms.saturating_add(CLOSING_MARGIN_MS)))))
     }
 }

@@ -1,11 +1,10 @@
 //! What can be read of jobs.
 
-use crate::records::holding::Holding;
 use crate::records::job::{EndedRun, Job, Run};
 use crate::state::view::View;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use kunci_types::{ResourceName, Schedule};
+use kunci_types::{Reason, ResourceName, Schedule};
 
 /// How a job stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,6 +62,8 @@ pub struct JobView {
     pub last_failure: Option<EndedRun>,
     /// The last runs that have ended, the newest first. Only [`View::job`] has them.
     pub runs: Option<Arc<[EndedRun]>>,
+    /// The reason of a closure that keeps it from running.
+    pub closed_because: Option<Reason>,
     /// How many requests wait for its resource.
     pub standbys: u64,
 }
@@ -92,14 +93,13 @@ impl View<'_> {
             attempts_max: job.attempts_bound(),
             // Repeats are granted beyond the bound.
             attempts: job.attempts.min(job.attempts_bound().unwrap_or(u32::MAX)),
-            retry_at_ms: job
-                .retry_at_ms()
-                .filter(|ms| *ms > at_ms && self.holdings_at(&job.name).any(Holding::is_pause)),
+            retry_at_ms: job.retry_at_ms().filter(|ms| *ms > at_ms && job.run.is_none()),
             runs: None,
             due_ms: (has_period || job.is_done).then_some(job.period.due_ms),
             run: self.run_of(job).map(|current| current.run.clone()),
             last_success: job.last_success.clone(),
             last_failure: job.last_failure.clone(),
+            closed_because: self.head.closures.over(&job.name).map(|closure| closure.reason.clone()),
             standbys: self.store.queue_length(&job.name),
         }
     }

@@ -24,6 +24,7 @@ pub(super) fn job_body(job: &JobView, now_ms: u64) -> ListedJobBody {
         current_run: job.run.as_ref().map(|run| run_body(run, now_ms)),
         last_success: job.last_success.as_ref().map(ended),
         last_failure: job.last_failure.as_ref().map(ended),
+        closed_because: job.closed_because.as_ref().map(ToString::to_string),
         standbys: job.standbys,
         cell: None,
     }
