@@ -3,15 +3,17 @@
 #![expect(clippy::unwrap_used, reason = "a test helper fails by panicking")]
 
 use kunci_harness::http_node::cluster::three;
-use kunci_harness::http_node::{Node, Reply, until};
-use kunci_harness::virtual_time;
+use kunci_harness::http_node::{Node, Opening, Reply, until};
+use kunci_harness::{tempdir, virtual_time};
+use kunci_server::FeatureLevel;
+use kunci_server::http::HttpLimits;
 use serde_json::{Value, json};
 
 const DAY_MS: u64 = 86_400_000;
 
 /// Starts a daily job, and returns the grant.
 async fn start(node: &Node, name: &str, owner: &str) -> Reply {
-    let asked = json!({"clientId": owner, "everyMs": DAY_MS, "leaseDurationMs": 600_000});
+    let asked = json!({"clientId": owner, "everyMs": DAY_MS, "retryAfterMs": 0, "leaseDurationMs": 600_000});
     let grant = node.post(&format!("/locks/{name}/acquire"), asked).await;
     assert_eq!(grant.status, 200, "{}", grant.text);
     grant
@@ -64,6 +66,64 @@ async fn every_node_shows_the_runs_and_the_due_time_of_a_job() {
         assert_eq!(page(node, "").await, json!([["report"], null]));
     }
     assert!(nodes[0].get("/jobs/other").await.is(404, "not_found"));
+}
+
+#[virtual_time::test]
+async fn a_job_with_a_calendar_shows_its_runs_and_has_series_at_every_node() {
+    let nodes = three().await;
+    let asked = json!({"clientId": "w", "cron": "0  0\t1 1 *", "tz": "Asia/Tokyo", "retryAfterMs": 0});
+    let mut times = Vec::new();
+    for outcome in [json!({"cause": format!("a\nb{}", "é".repeat(200))}), json!({"done": true})] {
+        let mut grant = nodes[1].post("/locks/a%22%5Cb/acquire", asked.clone()).await.body;
+        let mut release = outcome;
+        release["leaseId"] = grant["leaseId"].take();
+        assert_eq!(nodes[1].post("/locks/a%22%5Cb/release", release).await.status, 200);
+        times.push(grant["scheduledAt"].take());
+    }
+    assert!(
+        times[0] == times[1] && times[0].as_str().unwrap().ends_with("-01-01T00:00:00+09:00"),
+        "{times:?}"
+    );
+
+    for node in &nodes {
+        let job = node.get("/jobs/a%22%5Cb").await.body;
+        assert_eq!([&job["cron"], &job["tz"]], ["0 0 1 1 *", "Asia/Tokyo"]);
+        let runs = job["runs"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|run| json!([run["outcome"], run["cause"], run["scheduledAt"]]));
+        let cause = format!("a b{}", "é".repeat(126));
+        assert_eq!(runs.collect::<Value>(), json!([["done", null, times[0]], ["failed", cause, times[0]]]));
+        let series = node.get("/metrics/jobs").await.text;
+        for line in [
+            r#"kunci_job_state{resource="a\"\\b",state="done"} 1"#,
+            r#"kunci_job_last_success_timestamp_seconds{resource="a\"\\b"} "#,
+            r#"kunci_job_next_due_timestamp_seconds{resource="a\"\\b"} "#,
+        ] {
+            assert!(series.contains(line), "{line} isn't in {series}");
+        }
+        assert!(!node.get("/metrics/jobs?prefix=b").await.text.contains("resource="));
+    }
+    for (field, text) in [("cron", "0 0 30 2 *"), ("tz", "Tokyo")] {
+        let mut bad = asked.clone();
+        bad[field] = text.into();
+        let refused = nodes[0].post("/locks/bad/acquire", bad).await;
+        assert!(refused.is(400, "invalid") && refused.body["field"] == field, "{}", refused.text);
+    }
+}
+
+#[virtual_time::test]
+async fn level_9_refuses_a_calendar_and_ignores_a_terminal_and_a_cause() {
+    let node = Opening::new(tempdir(), HttpLimits::default()).await.form_at_level(FeatureLevel::new(9)).await;
+    let refused = node.post("/locks/r/acquire", json!({"clientId": "w", "cron": "@daily"})).await;
+    assert_eq!(refused.code(), "not_enabled");
+
+    let grant =
+        node.post("/locks/r/acquire", json!({"clientId": "w", "everyMs": DAY_MS, "terminal": true})).await;
+    node.post("/locks/r/release", json!({"leaseId": grant.body["leaseId"], "cause": "exit code 3"})).await;
+
+    assert_eq!(node.get("/jobs/r").await.body["state"], "failed");
 }
 
 #[virtual_time::test]

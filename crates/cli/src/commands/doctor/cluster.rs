@@ -28,6 +28,9 @@ pub(super) const WAITERS_ADDED_MAX: u64 = 20;
 pub(super) const ENTRIES_UNAPPLIED_MAX: f64 = 1_000.0;
 pub(super) const ENTRIES_BEHIND_MAX: f64 = 5_000.0;
 
+/// By how much the nodes' wall clocks may differ. Their readings are taken up to 10 s apart.
+pub(super) const WALL_CLOCKS_APART_SECONDS_MAX: f64 = 30.0;
+
 /// The messages of the asked node's warnings of one kind. `None` selects the kinds of a later release.
 fn warnings(cluster: &ObservedCluster, kind: Option<VerdictWarning>) -> Vec<String> {
     let of_kind = cluster.verdict.warnings.iter().filter(|warning| warning.warning() == kind);
@@ -107,6 +110,17 @@ fn grouped(nodes: &[&ObservedNode], value: fn(&ObservedNode) -> String) -> Strin
     }
     let each: Vec<_> = groups.iter().map(|(text, ids)| format!("{text} on {}", ids.join(" and "))).collect();
     each.join(", ")
+}
+
+/// Reports the two members whose wall clocks differ most. With only two answers, nothing shows which of them is wrong.
+pub(super) fn wall_clocks_differ(cluster: &ObservedCluster) -> Option<String> {
+    let clocks =
+        cluster.nodes.iter().filter_map(|node| Some((node.id, node.metric("kunci_wall_time_seconds")?)));
+    let (slow, earliest) = clocks.clone().min_by(|one, other| one.1.total_cmp(&other.1))?;
+    let (fast, latest) = clocks.max_by(|one, other| one.1.total_cmp(&other.1))?;
+    (latest - earliest > WALL_CLOCKS_APART_SECONDS_MAX).then(|| {
+        format!("the wall clock of node {slow} is {} behind that of node {fast}", time(latest - earliest))
+    })
 }
 
 pub(super) fn two_leaders(cluster: &ObservedCluster) -> Option<String> {

@@ -383,6 +383,13 @@ const CONDITIONS: &[Condition] = &[
         advice: "run `kunci backup save FILE` each night; deploy/systemd has a timer",
     },
     Condition {
+        kind: "wall_clock",
+        severity: Risk,
+        check: Cluster(cluster::wall_clocks_differ),
+        when: "The wall clocks of two nodes differ by more than 30 s.",
+        advice: "compare `date -u` on the nodes, and repair the wrong one's time daemon; jobs go by the clocks of a majority",
+    },
+    Condition {
         kind: "open_files",
         severity: Risk,
         check: Node(nodes::open_files),

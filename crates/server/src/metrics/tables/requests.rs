@@ -13,7 +13,7 @@ const BELOW: &str = "
 | `granted` | acquire | The caller holds the resource. |
 | `queued` | acquire | HTTP 202: the request waits, and the client calls again. |
 | `done` | all others | The request took effect, or the answer was read. |
-| `refused` | acquire, transfer | `held`, `lock_delay`, `closed` or `waiters_ahead`: the request didn't ask to wait. `done` or `attempts_used`: the start of a job had nothing to do. |
+| `refused` | acquire, transfer | `held`, `lock_delay`, `closed` or `waiters_ahead`: the request didn't ask to wait. `done`, `attempts_used` or `other_schedule`: the start of a job had nothing to do. |
 | `timed_out` | acquire | The wait was over before the resource was free. |
 | `cancelled` | acquire | `cancelled` or `superseded`. |
 | `lost` | all | `lease_ended` or `not_holder`: the caller doesn't hold the lease, or not any more. |

@@ -32,8 +32,10 @@ const COMPARED_EVERY: Duration = Duration::from_secs(10);
 const REST_WITHIN: Duration = Duration::from_millis(100);
 /// A node follows a step of its wall clock by the time that passes, divided by this. Redlock allows for the same drift.
 const SLEW_DIVISOR: u32 = 100;
-/// Clocks that differ by no more than this agree.
-const AGREE_WITHIN: Duration = Duration::from_secs(1);
+/// A clock has stepped if it is off by more than this.
+const STEP_MIN: Duration = Duration::from_secs(1);
+/// A clock that is this far behind a time that has already been is wrong, and has not only been corrected a little.
+const WRONG_BY: Duration = Duration::from_secs(60);
 
 /// The clocks of all members, as this node knows them. Clones share their state.
 #[derive(Clone, Default)]
@@ -89,7 +91,7 @@ impl OtherClocks {
     /// After a step of this node's clock, the others may have stepped too.
     fn is_fresh(&self, own: WallReading) -> bool {
         self.compared.is_some_and(|then| {
-            !is_old(Some(then.at)) && then.at(own.at).actual.abs_diff(own.actual) <= AGREE_WITHIN
+            !is_old(Some(then.at)) && then.at(own.at).actual.abs_diff(own.actual) <= STEP_MIN
         })
     }
 
@@ -103,22 +105,16 @@ impl OtherClocks {
         (times[times.len() - place], times[place - 1])
     }
 
-    /// The time of day for jobs. If the known clocks disagree and the deciding one is missing, the time that the lock table has `known`
-    /// decides in its place. So one clock that is behind never sets the time back, and one that is ahead doesn't move it on.
+    /// The time of day for jobs. If the known clocks disagree and the deciding one is missing, the earlier counts, unless it is behind
+    /// the time that the lock table has `known`. So one clock alone never sets the time back.
     fn time_of_day(&self, own: WallReading, known: Option<Duration>) -> Duration {
         let (least, most) = self.bounds(own, |reading| reading.actual);
         match known {
             #[cfg(kunci_inject)]
             _ if kunci_core::injected::is(kunci_core::injected::Bug::JobTrustsSlowClock) => least,
-            Some(known) if least + AGREE_WITHIN < known && most <= known => most,
-            Some(known) if least + AGREE_WITHIN < known => {
-                if most - known < known - least {
-                    most
-                } else {
-                    known
-                }
-            }
-            Some(_) | None => least,
+            Some(known) if least + WRONG_BY < known => most,
+            Some(known) => known.clamp(least, most),
+            None => least,
         }
     }
 }
@@ -252,7 +248,8 @@ mod tests {
             (90_020, 3_600, 90_020),
             (90_000, 176_400, 90_000),
             (89_995, 176_400, 90_000),
-            (91_200, 89_400, 90_000),
+            (91_200, 89_400, 91_200),
+            (158_400, 72_000, 158_400),
             (176_400, 176_401, 176_400),
             (3_600, 3_601, 3_601),
         ] {

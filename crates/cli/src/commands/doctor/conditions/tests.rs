@@ -163,6 +163,22 @@ fn only_doctor_reports_risks() {
 }
 
 #[test]
+fn a_wall_clock_that_differs_from_another_is_a_risk() {
+    let with_second = |time: &str| {
+        let mut both = observed(SOUND);
+        both.nodes.extend(
+            observed(&SOUND.replace("109000", time))
+                .nodes
+                .into_iter()
+                .map(|node| ObservedNode { id: 2, ..node }),
+        );
+        cluster::wall_clocks_differ(&both)
+    };
+    assert_eq!(with_second("108970"), None);
+    assert_eq!(with_second("22600").unwrap(), "the wall clock of node 2 is 24h00m behind that of node 1");
+}
+
+#[test]
 fn too_few_renewals_or_no_numbers_are_no_finding() {
     let mut cluster = observed(&SOUND.replace("} 95", "} 50"));
     cluster.nodes.push(ObservedNode::default());

@@ -56,6 +56,7 @@ fn the_described_thresholds_are_those_of_the_checks() {
         ("disk", format!("above {} ms, after at least {} syncs", nodes::SYNC_MS_MAX, nodes::SYNCS_MIN)),
         ("certificate", format!("than {} days", nodes::CERTIFICATE_SECONDS_MIN / 86_400.0)),
         ("clock", format!("than {} minutes", nodes::CLOCKS_DISAGREE_SECONDS_MAX / 60.0)),
+        ("wall_clock", format!("than {} s", cluster::WALL_CLOCKS_APART_SECONDS_MAX)),
         ("open_files", format!("plus {}.", nodes::OWN_FILES)),
         ("leader_changes", format!("than {} times", cluster::LEADER_CHANGES_MAX)),
         ("renewals_failing", format!("1 in {} renewals", cluster::RENEWALS_PER_FAILURE)),
