@@ -65,7 +65,7 @@ fn fix(code: Code) -> Option<&'static str> {
         Code::Closed => "use --wait to get it once it is open",
         Code::AttemptsUsed => "`kunci jobs show RESOURCE` says why, and --again runs it once more",
         Code::OtherSchedule => {
-            "give two different jobs two names; if you are changing the schedule, this ends once all machines have the new one"
+            "two different jobs need two names; after a change of the schedule, this only keeps that run from being repeated"
         }
         Code::OtherMode => "`kunci status` and `kunci queue` show who uses it so",
         Code::TimedOut => "use a longer --wait",

@@ -12,25 +12,25 @@ use std::time::Duration;
 /// When a job is to succeed. Without any option, the lock is no job.
 #[derive(Debug, Args)]
 pub(crate) struct JobArgs {
-    /// Make this a job that succeeds once for each time of a crontab's line, such as '0 5 * * *', however many machines start it.
-    #[arg(long, value_name = "TIMES")]
+    /// A job that succeeds once for each time, such as of '0 5 * * *'.
+    #[arg(long, value_parser = parse_cron, value_name = "TIMES")]
     cron: Option<String>,
-    /// With --cron: its time zone, such as Europe/Berlin. Default: CRON_TZ, TZ, or this machine's.
+    /// The zone of --cron. Default: CRON_TZ, TZ, or this machine's.
     #[arg(long, value_name = "ZONE")]
     tz: Option<String>,
-    /// Make this a job that succeeds once in each period, such as 10m or 1d. It is for timers that have no calendar.
+    /// A job that succeeds once in each period, such as 10m or 1d.
     #[arg(long, value_parser = parse_period, value_name = "PERIOD")]
     every: Option<Duration>,
-    /// Make this a job that stays done until this long after the grant of its successful run.
+    /// A job that stays done this long from the grant of a success.
     #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
     at_least: Option<Duration>,
-    /// How many runs a job may have for one scheduled time, or in one period. Default: 3.
+    /// How many runs a job may have for each time or period. Default: 3.
     #[arg(long, value_name = "N")]
     attempts: Option<u64>,
-    /// The pause after a job's failed run. Default: 10s after the first and 1m after others, or a tenth of the period if that is less.
+    /// The pause after a failed run. Default: at most 10s, and then 1m.
     #[arg(long, value_parser = parse, value_name = "DURATION")]
     retry_after: Option<Duration>,
-    /// Run the job now, even if it is done or has used its attempts. Its schedule stays as it is.
+    /// Run the job now, even if it is done or has used its attempts.
     #[arg(long)]
     again: bool,
 }
@@ -118,6 +118,14 @@ fn own_zone() -> Result<String, Failure> {
     of_crontab
         .map_or_else(host::time_zone, Ok)
         .map_err(|error| Failure::usage(format!("--tz is needed: {error}")))
+}
+
+/// Without quotes, the shell passes only the first field, and the others become resources.
+fn parse_cron(text: &str) -> Result<String, String> {
+    if text.trim().contains(char::is_whitespace) || text.trim().starts_with('@') {
+        return Ok(text.to_owned());
+    }
+    Err("expected the five fields of a crontab's line in quotes, such as --cron '0 5 * * *'".to_owned())
 }
 
 /// Reads a job's period. Other durations take `M` for minutes, but here it would be meant as months.

@@ -20,7 +20,7 @@ fn every_example_of_the_readme_is_in_this_file() {
 }
 
 async fn report(client: &Client) -> Result<(), kunci_client::Error> {
-    let job = client.lock("jobs/report").every(Duration::from_secs(24 * 3600));
+    let job = client.lock("jobs/report").cron("0 5 * * *").tz("Europe/Berlin");
     let send = async |lock: &HeldLock| {
         write_order(lock.token().get()).await;
         Ok(())

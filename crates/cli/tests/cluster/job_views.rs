@@ -17,7 +17,8 @@ fn post(node: &Node, path: &str, body: &Value) -> Value {
 
 /// Starts a job, and returns the lease id.
 fn start(node: &Node, name: &str, every_ms: u64) -> Value {
-    let asked = json!({ "clientId": "web-1", "everyMs": every_ms, "leaseDurationMs": 600_000 });
+    let asked =
+        json!({ "clientId": "web-1", "everyMs": every_ms, "retryAfterMs": 0, "leaseDurationMs": 600_000 });
     post(node, &format!("/locks/{name}/acquire"), &asked)["leaseId"].take()
 }
 
@@ -89,9 +90,11 @@ fn the_list_has_the_jobs_of_all_pages() {
     const MANY: usize = 1_001;
     let cluster = Cluster::of(1).start();
     let mut stream = TcpStream::connect(cluster.address(0)).unwrap();
-    let starts: String = (0..MANY).map(|number| format!("A job-{number} 600 try every=3600\n")).collect();
+    // Without an id, a request that a busy machine has held up is refused.
+    let starts: String = (0..MANY).map(|n| format!("A job-{n} 600 try req=r{n} every=3600\n")).collect();
     stream.write_all(starts.as_bytes()).unwrap();
-    assert!(BufReader::new(&stream).lines().take(MANY).all(|line| line.unwrap().starts_with("A A ")));
+    let mut responses = BufReader::new(&stream).lines().take(MANY).map(Result::unwrap);
+    assert_eq!(responses.find(|line| !line.starts_with("A A ")), None);
 
     let list = done(&format!("jobs --endpoints {}", cluster.endpoints()));
 

@@ -1,4 +1,4 @@
-//! `--every` and `--at-least`: a fleet does a job once, and exit code 0 means that it is done.
+//! `--cron`, `--every` and `--at-least`: a fleet does a job once, and exit code 0 means that it is done.
 
 use crate::protocols::wrappers::{SLEEPER, Wrapped};
 use kunci_harness::processes::Ran;
@@ -8,8 +8,13 @@ use std::process::Child;
 use std::time::Duration;
 
 /// The ways to write a job that stands by.
-const STANDING_BY: [&str; 4] =
-    ["--every 1d", "--try --skip-ok --at-least 2h", "--skip-ok --at-least 2h", "--at-least 2h --wait 1d"];
+const STANDING_BY: [&str; 5] = [
+    "--cron @yearly",
+    "--every 1d",
+    "--try --skip-ok --at-least 2h",
+    "--skip-ok --at-least 2h",
+    "--at-least 2h --wait 1d",
+];
 
 /// A run of the job `r`, which exits with the code that is written to its file `code`.
 fn begin_run(server: &Server, options: &str) -> Wrapped {
@@ -45,6 +50,7 @@ fn assert_not_run(ran: &Ran, code: i32, why: &str) {
 fn one_standby_takes_a_failed_run_over_and_the_others_leave_quietly() {
     let server = Server::start();
     for (options, protocol) in STANDING_BY.into_iter().zip(["native", "http"].into_iter().cycle()) {
+        let options = &format!("{options} --retry-after 10ms");
         let first = begin_run(&server, options);
         let [second, third] = [1, 2].map(|place| stand_by(&server, protocol, options, place));
         // A plain lock would have named its holder by now.
@@ -56,7 +62,7 @@ fn one_standby_takes_a_failed_run_over_and_the_others_leave_quietly() {
         assert_quiet_success(&finish(second), "sent\n");
         assert_quiet_success(&finish(third), "");
         assert_quiet_success(&server.ask(protocol, &format!("exec r {options} -- echo late")), "");
-        server.done("open r");
+        server.done("jobs remove r");
     }
 }
 
@@ -65,7 +71,7 @@ fn a_standby_takes_over_from_a_machine_that_has_died() {
     let server = Server::start();
     let first = Wrapped::start(&server, "exec r --every 1d --ttl 8s", SLEEPER);
     first.numbers("pids", 1);
-    let second = stand_by(&server, "native", "--every 1d", 1);
+    let second = stand_by(&server, "native", "--every 1d --retry-after 0s", 1);
 
     signal(first.process.id(), "KILL");
 
@@ -79,7 +85,7 @@ fn a_standby_takes_over_from_a_run_that_has_stopped_cleanly_when_it_was_told_to(
     let script = "trap 'exit 0' TERM; echo $$ > pids; read -t 600 <> <(:)";
     let first = Wrapped::start(&server, "exec r --every 1d --signal-to command", script);
     first.numbers("pids", 1);
-    let second = stand_by(&server, "native", "--every 1d", 1);
+    let second = stand_by(&server, "native", "--every 1d --retry-after 0s", 1);
 
     signal(first.process.id(), "TERM");
 
@@ -141,9 +147,9 @@ fn a_job_without_attempts_fails_until_it_is_opened() {
     end_run(&first, 1);
 
     finish(first.process);
-    assert_not_run(&finish(second), 75, "only attempt in this period has failed; `kunci open RESOURCE`");
+    assert_not_run(&finish(second), 75, "only attempt in this period has failed; `kunci jobs show RESOURCE`");
     server.done("open r");
-    let fail = |name| run(&mut exec(&server, name, "--every 1d", "exit 9")).code;
+    let fail = |name| run(&mut exec(&server, name, "--every 1d --retry-after 0s", "exit 9")).code;
     assert_eq!(["r"; 2].map(fail), [9, 75].map(Some), "the period keeps its one attempt");
     assert_eq!(["other"; 4].map(fail), [9, 9, 9, 75].map(Some));
 }
@@ -199,11 +205,17 @@ fn a_bad_schedule_is_refused_with_what_to_write() {
         ("--every 999ms", 2, "expected at least 1s"),
         ("--every 60", 2, "write `60s`"),
         ("--every daily", 2, "a number and a unit"),
-        ("--every 1M", 2, "30d for a month"),
-        ("--every 1month", 2, "30d for a month"),
+        ("--every 1M", 2, "@monthly for a month"),
+        ("--every 1month", 2, "@monthly for a month"),
         ("--every 1m --at-least 1m", 2, "keep only --every"),
-        ("--attempts 2", 2, "add --every"),
-        ("--at-least 1m --attempts 2", 2, "add --every"),
+        ("--cron 0 5 1 1 1", 2, "in quotes, such as --cron '0 5 * * *'"),
+        ("--cron @daily --every 1d", 2, "keep only --cron"),
+        ("--cron @nightly", 2, "--cron: the cron expression @nightly can't be used: expected @hourly"),
+        ("--cron @daily --tz Berlin", 2, "--tz: the time zone Berlin is unknown"),
+        ("--every 1d --tz UTC", 2, "add --cron"),
+        ("--attempts 2", 2, "add its --cron, --every or --at-least"),
+        ("--again", 2, "add its --cron, --every or --at-least"),
+        ("--every 1m --retry-after 11m", 77, "--retry-after is 11m00s, expected at most 10m00s"),
         ("--every 1m --attempts 0", 2, "expected 1 to 1000"),
         ("--every 1m --attempts 1001", 2, "expected 1 to 1000"),
         ("--every 1m --shared", 2, "leave out --shared"),
@@ -215,6 +227,95 @@ fn a_bad_schedule_is_refused_with_what_to_write() {
     ] {
         assert_not_run(&run(&mut exec(&server, "r", options, "echo sent")), code, why);
     }
+}
+
+#[test]
+fn a_run_learns_its_scheduled_time_in_the_zone_of_its_machine_or_of_its_option() {
+    let server = Server::start();
+    for (name, variables, option, offset) in [
+        ("a", &[("TZ", "Asia/Kolkata")][..], "", "+05:30"),
+        ("b", &[("TZ", ":/usr/share/zoneinfo/Asia/Tokyo")], "", "+09:00"),
+        ("c", &[("TZ", "Asia/Kolkata"), ("CRON_TZ", "UTC")], "", "Z"),
+        ("d", &[("TZ", "Asia/Kolkata")], "--tz America/Lima", "-05:00"),
+    ] {
+        let mut command =
+            exec(&server, name, &format!("--cron @yearly {option}"), "echo ${KUNCI_SCHEDULED_AT#????}");
+        assert_quiet_success(
+            &run(command.envs(variables.iter().copied())),
+            &format!("-01-01T00:00:00{offset}\n"),
+        );
+    }
+    assert_not_run(
+        &run(exec(&server, "e", "--cron @daily", "echo sent").env("TZ", "CET-1")),
+        2,
+        "so give --tz",
+    );
+}
+
+#[test]
+fn only_again_repeats_a_job_that_is_done() {
+    let server = Server::start();
+    let start = |options| run(&mut exec(&server, "r", options, "echo sent"));
+    assert_quiet_success(&start("--every 1d"), "sent\n");
+
+    server.done("close r --reason drill");
+    assert!(server.done("jobs show r").stdout.contains("drill"));
+    server.done("open r");
+
+    assert_quiet_success(&start("--every 1d"), "");
+    assert_not_run(
+        &start("--every 2d"),
+        75,
+        "the schedule every 2d, but the job has just succeeded by the schedule every 1d",
+    );
+    assert_quiet_success(&start("--every 1d --again"), "sent\n");
+    assert_quiet_success(&start("--every 1d"), "");
+}
+
+#[test]
+fn the_record_says_why_each_run_has_failed() {
+    let server = Server::start();
+    let job = "--every 1d --attempts 9 --retry-after 0s";
+    assert_eq!(
+        ["exit 3", "kill -9 $$"].map(|script| run(&mut exec(&server, "r", job, script)).code),
+        [3, 137].map(Some)
+    );
+    assert_not_run(&server.ask("http", &format!("exec r {job} -- ./missing")), 127, "./missing isn't there");
+    let token = server.done(&format!("acquire r {job} --json")).json()["fencingToken"].take();
+    server.done(&format!("force-release r --token {token} --reason stuck --now"));
+
+    let shown = server.done("jobs show r").stdout;
+
+    let causes: Vec<_> = shown
+        .lines()
+        .skip_while(|line| !line.starts_with("BEGAN"))
+        .filter_map(|line| Some(line.split_once("failed: ")?.1))
+        .collect();
+    let expected = [
+        "an operator forced it: stuck",
+        "its command couldn't be started: ./missing isn't there",
+        "ended by signal 9 (KILL)",
+        "exit code 3",
+    ];
+    assert_eq!(causes, expected, "{shown}");
+}
+
+#[test]
+fn the_records_under_a_prefix_are_removed_unless_they_are_in_use() {
+    let server = Server::start();
+    for name in ["tmp/1", "tmp/2", "tmq"] {
+        server.done(&format!("exec {name} --every 1d -- true"));
+    }
+    server.done("acquire tmp/3 --every 1d --ttl 10m");
+
+    let ran = server.ask("http", "jobs remove tmp/ --prefix --json");
+
+    assert_eq!(
+        (ran.code, ran.json()),
+        (Some(1), serde_json::json!({ "removed": 2, "inUse": ["tmp/3"] })),
+        "{ran:?}"
+    );
+    assert_eq!(server.done("jobs --json").json()["jobs"].as_array().unwrap().len(), 2);
 }
 
 #[test]

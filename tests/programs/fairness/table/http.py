@@ -143,6 +143,7 @@ READS = [
     Row(http("GET /locks", query="prefix=leases&limit=1000", size=1 << 20), needs=[LEASES], costly=True),
     Row(http("GET /jobs", query="prefix=jobs&limit=1000", size=500_000), note="a full page", needs=[JOBS]),
     Row(http("GET /jobs", query="attention=true", expect=r'200 {"jobs":\[\]'), note="no match", needs=[JOBS], costly=True),
+    Row(http("GET /metrics/jobs", size=500_000), needs=[JOBS], costly=True),
     Row(http("GET /hot", query="limit=1000", size=1 << 20), needs=[native.QUEUES]),
     Row(http("GET /expiring", query="limit=1000", size=150_000), needs=[LEASES, EXPIRING]),
     Row(http("GET /sessions", query="limit=1000", size=200_000), needs=[native.SESSIONS]),

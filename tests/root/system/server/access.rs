@@ -54,6 +54,7 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
         ("GET", "/locks?prefix=R", Value::Null, "read"),
         ("GET", "/events?prefix=R", Value::Null, "read"),
         ("GET", "/jobs?prefix=R", Value::Null, "read"),
+        ("GET", "/metrics/jobs", Value::Null, ANY),
         ("GET", "/jobs/R", Value::Null, "read"),
         ("DELETE", "/jobs/R", Value::Null, "force"),
         ("GET", "/hot", Value::Null, "read"),

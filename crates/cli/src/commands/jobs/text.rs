@@ -37,10 +37,18 @@ pub(super) fn one(JobStatusBody { job, runs, .. }: &JobStatusBody) -> String {
     let ended = |run: &Option<JobRunBody>| Some(run.as_ref().map_or_else(|| "none".to_owned(), whole_run));
     let pause =
         job.retry_in_ms.map(|ms| format!("; the next may begin in {}", human(ms))).unwrap_or_default();
+    // Once the next run is due, the count is that of a period which is over.
+    let attempts = job.attempts.filter(|_| job.due_in_ms.is_none_or(|ms| ms >= 0));
     let fields = [
+        (
+            "closed",
+            job.closed_because
+                .as_deref()
+                .map(|reason| format!("{}; every start fails until it is opened", quoted(reason))),
+        ),
         ("schedule", Some(schedule(job))),
         ("due", job.due_in_ms.zip(job.due_at.as_ref()).map(|(ms, at)| format!("{}, at {at}", due(ms)))),
-        ("attempts", job.attempts.map(|most| format!("{} of {most} used{pause}", job.attempts_used))),
+        ("attempts", attempts.map(|most| format!("{} of {most} used{pause}", job.attempts_used))),
         ("standbys", Some(job.standbys.to_string())),
         ("current run", job.current_run.as_ref().map(whole_run)),
         ("last success", ended(&job.last_success)),

@@ -90,9 +90,7 @@ impl DelayedNames {
         let line = |lock: &ListedBody| {
             let (name, left) = (quoted(&lock.resource), human(lock.lock_delay_ms.unwrap_or_default()));
             if lock.done {
-                return format!(
-                    "{name} is done for another {left}: `kunci open RESOURCE` lets the job run again"
-                );
+                return format!("{name} is done for another {left}: a start with --again repeats the job");
             }
             let advice = match (is_closed_by_restore(lock), self.is_in_federation) {
                 (false, _) if !lock.forced.is_empty() => "its forced holder may still work".to_owned(),

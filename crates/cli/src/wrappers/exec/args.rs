@@ -19,7 +19,7 @@ pub(crate) struct ExecArgs {
     /// The time between TERM and KILL when exec has to end a process. Default: a quarter of the TTL, at most 5s.
     #[arg(long, value_parser = parse, value_name = "DURATION")]
     pub(crate) grace: Option<Duration>,
-    /// Which processes get TERM first: parents, all, or command. With command, other signals go to the command alone too.
+    /// Who gets TERM first: parents, all, or command. With command, it alone gets the other signals too.
     #[arg(long, value_enum, default_value = "parents", value_name = "WHOM", hide_possible_values = true)]
     pub(crate) signal_to: SignalTo,
     #[command(flatten)]
@@ -27,7 +27,7 @@ pub(crate) struct ExecArgs {
     /// Exit with 0 instead of 75 if a lock that is no job is held or closed. For a job, it undoes --try.
     #[arg(long)]
     pub(crate) skip_ok: bool,
-    /// With --try --skip-ok: don't wait, and exit with 0 only if the job is done.
+    /// With --try --skip-ok: don't wait, and fail unless the job is done.
     #[arg(long, requires_all = ["once", "skip_ok"])]
     pub(crate) fail_if_busy: bool,
     #[command(flatten)]

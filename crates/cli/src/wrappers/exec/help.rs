@@ -6,11 +6,10 @@ Examples:
   kunci exec builds --permits 1/4 -- make        at most four at a time
   kunci exec report --cron '0 5 * * *' -- send   once for each 05:00, on one of many machines
 
-With --cron, --every or --at-least the command is a job. exec is no scheduler: cron or a timer starts
-it, and --cron repeats that schedule. A start stands for the latest scheduled time, which the command
-gets as KUNCI_SCHEDULED_AT, and is skipped only if a run for that time has succeeded. While another
-machine runs the job, exec stands by, and takes over after a pause if that run fails or dies. Exit
-code 0 means that the job is done, here or elsewhere. `kunci jobs show` has its last runs.
+With --cron, --every or --at-least the command is a job, which cron or a timer starts on several
+machines. While another one runs it, exec stands by, and takes over if that run fails or dies. Exit
+code 0 means that the job is done, here or elsewhere. KUNCI_SCHEDULED_AT is the time of --cron that
+the run stands for, and `kunci jobs show` has the last runs. See docs/jobs.md.
 
 exec keeps the lock until the command and all processes that it started have ended, and says once
 what it waits for. It ends them only when it is told to stop, or when the lock is being lost. A
@@ -26,7 +25,7 @@ terminals, and what can't be promised. On macOS exec promises less: see docs/mac
 Exit codes: the command's own, or 128 + the signal that ended it. exec itself exits with:
     2  usage: an argument can't be used as given; the command was not started
    69  no quorum, or no node reachable; the command was not started
-   75  the lock is held or closed, or the job has no attempt left or another schedule; nothing was started
+   75  the lock is held or closed, or the job can't run now; the command was not started
    76  the lock was lost; exec had to end a process, or couldn't; or a job's success isn't recorded
    77  refused for another reason, such as the policy or another mode; the command was not started
   126  the command can't be executed

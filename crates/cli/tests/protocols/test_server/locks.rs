@@ -16,6 +16,21 @@ fn a_frozen_clock_ends_no_lease_until_it_runs_again() {
 }
 
 #[test]
+fn the_clock_moves_the_date_of_jobs() {
+    let server = Server::frozen();
+    let mut host = server.client();
+    let lease = host.acquire("r 30 try cron=@daily");
+    host.ask(&format!("R r {lease} done=true"), "R R r …");
+    let state = || server.get("/jobs/r", &[])["state"].take();
+    assert_eq!(state(), "done");
+
+    server.control("clock", r#"{"advanceMs":604800000}"#);
+
+    assert_eq!(state(), "overdue");
+    host.ask("A r 30 try cron=@daily", "A A r … scheduled_at=…");
+}
+
+#[test]
 fn a_renewal_after_prepare_waits_for_the_advance_and_saves_no_lease_that_is_over() {
     let server = Server::frozen();
     let mut holder = server.connect();

@@ -75,3 +75,18 @@ async fn a_holder_that_waits_for_its_end_is_not_shown_the_metadata_of_another() 
     let status = node.post("/locks/r/ended", json!({"leaseId": own.body["leaseId"]})).await;
     assert!(status.body["holderCount"] == 2 && !status.text.contains("hidden"), "{}", status.text);
 }
+
+#[tokio::test]
+async fn the_series_of_jobs_are_those_that_the_caller_may_read() {
+    let node = Node::start().await;
+    make(&node, "", "team", rule("read", "ours")).await;
+    make(&node, "", "locker", rule("lock", "")).await;
+    for name in ["ours", "theirs"] {
+        node.post(&format!("/locks/{name}/acquire"), json!({"clientId": "w", "cron": "@daily"})).await;
+    }
+    close(&node).await;
+    for (caller, expected) in [("root", [true, true]), ("team", [true, false]), ("locker", [false, false])] {
+        let series = call_as(node.address, caller, "GET", "/metrics/jobs", &Value::Null).await.text;
+        assert_eq!(["ours", "theirs"].map(|name| series.contains(name)), expected, "{caller}: {series}");
+    }
+}
