@@ -50,7 +50,9 @@ final class Hold {
     LockRequest request = command.withOptions(client.lock(command.text("key")));
     if (way.equals("once")) {
       Duration atLeast = command.has("at_least") ? command.time("at_least") : Duration.ofMillis(1);
-      return request.failIfBusy().runOnce(atLeast, lock -> work.run(client, lock));
+      // The table judges when the lock passes on, which a pause or a bound would delay.
+      LockRequest job = request.failIfBusy().attempts(1000).retryAfter(Duration.ZERO);
+      return job.runOnce(atLeast, lock -> work.run(client, lock));
     }
     request.run(lock -> work.run(client, lock));
     return true;

@@ -45,7 +45,9 @@ async function call(client: Client, command: Command): Promise<"ok" | "done"> {
   const lease = { ttlMs: command.number("ttl"), lockDelayMs: command.number("delay") };
   const body = (lock: HeldLock) => work(client, command, lock);
   if (command.text("way") === "once") {
-    const options = { ...lease, client, failIfBusy: true, atLeastMs: command.numberIf("at_least") };
+    // The table judges when the lock passes on, which a pause or a bound would delay.
+    const job = { atLeastMs: command.numberIf("at_least"), attempts: 1000, retryAfterMs: 0 };
+    const options = { ...lease, ...job, client, failIfBusy: true };
     return (await lockedJob(command.key, options, body)()).ran ? "ok" : "done";
   }
   await client.with(command.key, { ...lease, waitMs: command.numberIf("wait") }, body);

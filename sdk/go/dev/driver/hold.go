@@ -68,7 +68,9 @@ func (h *holder) attempt() (err error) {
 	if h.text("way") != "once" {
 		return h.client.Do(ctx, h.text("key"), body, opts...)
 	}
-	ran, err := h.client.RunOnce(ctx, h.text("key"), h.time("at_least"), body, append(opts, kunci.FailIfBusy())...)
+	// The table judges when the lock passes on, which a pause or a bound on the attempts would delay.
+	opts = append(opts, kunci.FailIfBusy(), kunci.Attempts(1000), kunci.RetryJobAfter(0))
+	ran, err := h.client.RunOnce(ctx, h.text("key"), h.time("at_least"), body, opts...)
 	h.skipped = !ran
 	return err
 }
