@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The last release, from which the tests upgrade real nodes.
-pub(crate) const BASELINE: &str = "40f60409a722636bdc9b540812f82c8d0dc72785";
+pub(crate) const BASELINE: &str = "3cd4e96cee213fcea826a1a39230e01702c13fe9";
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
