@@ -129,6 +129,7 @@ impl Simulation {
             return;
         }
         let working = tokio::spawn(workload::run(self.clone()));
+        tokio::spawn(upgrade::raise_under_jobs(self.clone()));
         match plan.cells {
             Some(cells) => cells::storm(self, cells).await,
             None => self.clone().storm().await,
@@ -181,7 +182,7 @@ impl Simulation {
 
     /// Causes the faults and the upgrade of this cluster, and waits until they are over.
     pub(crate) async fn storm(self) {
-        tokio::join!(biased; faults::storm(&self), upgrade::run(&self), upgrade::raise_under_jobs(&self));
+        tokio::join!(biased; faults::storm(&self), upgrade::run(&self));
     }
 
     fn report(&self) -> SimulationReport {

@@ -67,14 +67,13 @@ pub(crate) async fn skip_releases(sim: &Simulation) {
     while sim.plan().has_jobs && !raise_to(sim, FeatureLevel::JOBS).await {}
 }
 
-/// In a run with old data, jobs begin at the first level that has them. This gives them calendars in the middle of the faults.
-pub(crate) async fn raise_under_jobs(sim: &Simulation) {
+/// In a run with old data, jobs begin at the first level that has them. This raises it while they work. A raise needs all members, so
+/// it may succeed only after the faults.
+pub(crate) async fn raise_under_jobs(sim: Simulation) {
     let plan = sim.plan();
     if plan.has_old_data && plan.has_jobs {
-        sleep(plan.storm / 2 + plan.lull).await;
-        let raising = async { while !raise_to(sim, FeatureLevel::SCHEDULES).await {} };
-        // If the faults prevent it, the upgrade raises the level later.
-        timeout(plan.storm / 2, raising).await.ok();
+        sleep(plan.storm / 2).await;
+        while !raise_to(&sim, FeatureLevel::SCHEDULES).await {}
     }
 }
 
@@ -102,7 +101,11 @@ pub(crate) async fn run(sim: &Simulation) {
         sleep(STEP).await;
     }
     count.abort();
-    raise_to(sim, NEXT_LEVEL).await;
+    if !raise_to(sim, NEXT_LEVEL).await && sim.plan().cells.is_some() {
+        // No name moves to a cell of a lower level, so the removal of another cell may wait for this raise.
+        let sim = sim.clone();
+        tokio::spawn(async move { while !raise_to(&sim, NEXT_LEVEL).await {} });
+    }
 }
 
 /// Raises the level in a run without faults, unless that has been done.
