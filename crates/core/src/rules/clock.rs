@@ -54,7 +54,7 @@ impl LockTable {
         let now = self.now();
         while self.next_day_end().is_some_and(|at| at <= now)
             && budget.take()
-            && let Some((_, end)) = self.store.index().day_ends.first_key_value()
+            && let Some(((_, revision), end)) = self.store.index().day_ends.first_key_value()
         {
             #[cfg(kunci_inject)]
             let now = if crate::injected::is(crate::injected::Bug::JobStandbyOutlastsOutage) {
@@ -63,8 +63,8 @@ impl LockTable {
                 now
             };
             match end.clone() {
-                DayEnd::Delay(name, token) => {
-                    let delay = self.store.holding(&name, token).cloned();
+                DayEnd::Delay(terms) => {
+                    let delay = self.store.holding(terms.locks.first(), revision.token()).cloned();
                     let ended =
                         delay.map(|delay| delay.with(delay.until.min(now), delay.kind.without_day_end()));
                     ended.iter().for_each(|delay| self.put_holding(delay));

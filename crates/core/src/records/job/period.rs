@@ -219,8 +219,10 @@ impl Job {
             self.period.began_ms.saturating_add(gap_ms - gap_ms / EARLY)
         };
         let is_due = at_ms >= opens_at_ms;
-        // A record of level 9 doesn't know its last start.
-        let Some(last) = self.last_start else { return is_due.then_some(anew) };
+        // A record of level 9 doesn't know its last start. After a run by a calendar, a quiet time is no reason to repeat that run.
+        let Some(last) = self.last_start.filter(|_| self.occurrence.is_none()) else {
+            return is_due.then_some(anew);
+        };
         let quiet_ms = at_ms.saturating_sub(last.at_ms);
         #[cfg(kunci_inject)]
         let quiet_ms = if crate::injected::is(crate::injected::Bug::JobKeepsPhase) { 0 } else { quiet_ms };

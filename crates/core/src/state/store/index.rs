@@ -37,10 +37,10 @@ pub(crate) struct Index {
     pub(crate) usage: Usage,
 }
 
-/// What ends at a time of day.
+/// What ends at a time of day. It is kept small, because a delay must fit into the bytes that its lease has counted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum DayEnd {
-    Delay(ResourceName, FencingToken),
+    Delay(Arc<LeaseTerms>),
     Standby(Arc<LeaseTerms>),
 }
 
@@ -63,8 +63,7 @@ impl Index {
                 self.deadlines.set(delta, (*until, *token), terms.locks.first());
             }
             if let Some(end_ms) = holding.kind.day_end_ms() {
-                let delay = DayEnd::Delay(terms.locks.first().clone(), *token);
-                delta.set(&mut self.day_ends, (end_ms, token.revision()), &delay);
+                delta.set(&mut self.day_ends, (end_ms, token.revision()), &DayEnd::Delay(terms.clone()));
             }
             if same_kind {
                 continue;
