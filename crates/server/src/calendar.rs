@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone, TimeZoneDatabase};
 use kunci_core::job::{Occurrence, ScheduledTime};
 use kunci_types::{Calendar, Quoted};
-use search::{CalendarTime, Direction};
+use search::{CalendarTime, Direction, Times};
 
 /// A host's clock may be ahead by this much, or by a quarter of the gap before a scheduled time if that is less.
 const EARLY_MS_MAX: u64 = 5 * 60_000;
@@ -67,8 +67,8 @@ impl ParsedCalendar {
     /// # Errors
     /// As [`Self::occurrence_at`].
     pub fn latest_at(&self, at_ms: u64) -> Result<Occurrence, BadCalendar> {
-        let find = |from: i64, direction| {
-            search::find(&self.expression, &self.zone, from, direction).ok_or_else(|| {
+        let find = |from: i64, direction, times| {
+            search::find(&self.expression, &self.zone, from, direction, times).ok_or_else(|| {
                 let why = format!(
                     "it never fires, or less than once in {} years: check that its months have its days",
                     search::YEARS_MAX
@@ -76,13 +76,12 @@ impl ParsedCalendar {
                 bad_cron(self.expression.text(), &why)
             })
         };
-        let after = |time: CalendarTime| find(time.second + 1, Direction::Forward);
-        let scheduled = find((at_ms / 1_000).cast_signed(), Direction::Back)?;
-        let (previous, next) = (find(scheduled.second - 1, Direction::Back)?, after(scheduled)?);
-        let (mut before_expected, mut expected) = (scheduled, next);
-        while !expected.is_started_by_cron {
-            (before_expected, expected) = (expected, after(expected)?);
-        }
+        let before = |time: CalendarTime| find(time.second - 1, Direction::Back, Times::All);
+        let after = |time: CalendarTime| find(time.second + 1, Direction::Forward, Times::All);
+        let scheduled = find((at_ms / 1_000).cast_signed(), Direction::Back, Times::All)?;
+        let (previous, next) = (before(scheduled)?, after(scheduled)?);
+        let expected = find(next.second, Direction::Forward, Times::StartedByCron)?;
+        let before_expected = if expected.second == next.second { scheduled } else { before(expected)? };
         let gap_ms = (expected.ms() - before_expected.ms()).min(after(expected)?.ms() - expected.ms());
         Ok(Occurrence {
             previous_ms: previous.ms(),

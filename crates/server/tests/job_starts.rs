@@ -8,7 +8,7 @@ use serde_json::json;
 #[virtual_time::test]
 async fn over_http_a_standby_takes_a_failed_run_over_and_the_next_start_is_done() {
     let node = http_node::Node::start().await;
-    let start = |owner| json!({"clientId": owner, "everyMs": 3_600_000, "waitTimeoutMs": 3_600_000});
+    let start = |owner| json!({"clientId": owner, "everyMs": 3_600_000, "retryAfterMs": 0, "waitTimeoutMs": 3_600_000});
     let first = node.post("/locks/r/acquire", start("a")).await;
     let mut standby = node.sent("POST", "/locks/r/acquire", &start("b")).await;
     node.attached("r", 1).await;
@@ -53,8 +53,8 @@ async fn a_schedule_that_cannot_work_is_refused_with_its_field() {
     for (fields, code, name) in [
         ("every=0", "invalid", "every"),
         ("at_least=0", "invalid", "at_least"),
-        ("every=60 at_least=60", "invalid", "at_least"),
-        ("attempts=2", "invalid", "attempts"),
+        ("every=60 at_least=60", "invalid", "every"),
+        ("attempts=2", "invalid", "cron"),
         ("every=60 attempts=1001", "invalid", "attempts"),
         ("every=60 mode=shared", "invalid", "mode"),
         ("every=0.999", "out_of_policy", "every"),

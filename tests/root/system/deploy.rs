@@ -32,7 +32,8 @@ fn metrics_there_are() -> Vec<(String, String)> {
         let mut cells = line.strip_prefix("| `")?.split('|');
         Some((cells.next()?.trim().trim_matches('`').to_owned(), cells.next()?.trim().to_owned()))
     });
-    rows.collect()
+    let of_each_job = page.lines().filter_map(|line| line.strip_prefix("- `kunci_job_")?.split_once('`'));
+    rows.chain(of_each_job.map(|(name, _)| (format!("kunci_job_{name}"), "gauge".to_owned()))).collect()
 }
 
 /// Each alert fires when it is due and not before: no leader, leader flapping, renewals failing, queue growing, fsync slow, disk

@@ -18,14 +18,19 @@ pub(super) enum Direction {
     Back,
 }
 
+/// Which times a search accepts. Around a change of daylight saving, other schedulers may start a job at a time at which cron doesn't.
+/// A start counts for such a time, but a missing one is no fault.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Times {
+    All,
+    StartedByCron,
+}
+
 /// One time of a calendar.
 #[derive(Clone, Copy)]
 pub(super) struct CalendarTime {
     pub(super) second: i64,
     pub(super) offset_s: i32,
-    /// Around a change of daylight saving, other schedulers may start a job at a time at which cron doesn't. A start counts for such a
-    /// time, but a missing one is no fault.
-    pub(super) is_started_by_cron: bool,
 }
 
 impl CalendarTime {
@@ -59,31 +64,30 @@ impl Stretch {
         expression: &Expression,
         within: Range<i64>,
         direction: Direction,
+        times: Times,
     ) -> Option<CalendarTime> {
         let (start, offset) = (self.seconds.start, i64::from(self.offset_s));
-        let at =
-            |second, is_started_by_cron| CalendarTime { second, offset_s: self.offset_s, is_started_by_cron };
+        let at = |second| CalendarTime { second, offset_s: self.offset_s };
         let (is_wild, has_every_hour) = (expression.is_wild, expression.has_every_hour());
         #[cfg(kunci_inject)]
         let is_wild = is_wild || kunci_core::injected::is(kunci_core::injected::Bug::JobRunsInBothHours);
         // A job at a fixed time has had the repeated local times already.
         let repeated_until = start - self.jump.min(0);
-        let first = if is_wild || has_every_hour { within.start } else { within.start.max(repeated_until) };
-        let usual = || {
-            let second = find_local(expression, first + offset..within.end + offset, direction)? - offset;
-            Some(at(second, is_wild || second >= repeated_until))
-        };
-        // A skipped local time is due right after the gap, unless the job goes on every hour anyway.
+        let repeats = is_wild || (has_every_hour && times == Times::All);
+        let first = if repeats { within.start } else { within.start.max(repeated_until) };
+        let usual = find_local(expression, first + offset..within.end + offset, direction);
+        // A skipped local time is due right after the gap, unless the job goes on every hour anyway. Cron makes up only fixed times.
         let after_gap = || {
             #[cfg(kunci_inject)]
             if kunci_core::injected::is(kunci_core::injected::Bug::JobLosesSkippedTime) {
                 return None;
             }
-            let is_made_up = within.contains(&start) && !(is_wild && has_every_hour);
+            let is_made_up =
+                within.contains(&start) && (!is_wild || (!has_every_hour && times == Times::All));
             let skipped = start + offset - self.jump..start + offset;
-            is_made_up.then(|| find_local(expression, skipped, direction))?.map(|_| at(start, !is_wild))
+            is_made_up.then(|| find_local(expression, skipped, direction))?.map(|_| at(start))
         };
-        match usual() {
+        match usual.map(|local| at(local - offset)) {
             Some(time) if direction == Direction::Back || time.second == start => Some(time),
             later => after_gap().or(later),
         }
@@ -96,6 +100,7 @@ pub(super) fn find(
     zone: &TimeZone,
     from: i64,
     direction: Direction,
+    times: Times,
 ) -> Option<CalendarTime> {
     let reach = YEARS_MAX * 366 * DAY;
     let mut rest =
@@ -108,7 +113,7 @@ pub(super) fn find(
             break;
         }
         rest = if direction == Direction::Forward { within.end..rest.end } else { rest.start..within.start };
-        if let Some(time) = stretch.find(expression, within, direction) {
+        if let Some(time) = stretch.find(expression, within, direction, times) {
             return Some(time);
         }
     }

@@ -96,6 +96,7 @@ fn a_job_is_overdue_an_hour_or_half_a_gap_after_the_next_time_at_which_cron_star
         ("*/10 9-17 * * 1-5", "2027-01-08T17:50-05:00", "2027-01-11T09:05-05:00"),
         ("30 2 * * *", "2027-03-13T02:30-05:00", "2027-03-14T04:00-04:00"),
         ("30 */2 * * *", "2027-03-14T00:30-05:00", "2027-03-14T05:15-04:00"),
+        ("0-59 0-59 0-23 * * *", "2027-11-07T01:59:59-04:00", "2027-11-07T02:00:00.5-05:00"),
     ] {
         let found = parsed(cron, "America/New_York").unwrap().occurrence_at(ms(at)).unwrap();
         assert_eq!(found.overdue_ms, ms(overdue), "{cron}");
@@ -124,6 +125,8 @@ fn a_bad_calendar_is_refused_with_what_to_write() {
         ("0~30 5 * * *", "UTC", "write the first time"),
         ("0 0 30 2 *", "UTC", "it never fires"),
         ("0 0 31 4,6 *", "Europe/Berlin", "it never fires"),
+        // Each of its times lies in the hour that daylight saving skips, so cron never starts it.
+        ("* 2 8-14 3 */7", "America/New_York", "it never fires"),
         ("@reboot", "UTC", "give the job a period"),
         ("@every 1h", "UTC", "give the job that period"),
         ("@nightly", "UTC", "expected @hourly"),

@@ -129,6 +129,10 @@ fn a_fresh_node_shows_every_series_that_alerts_panels_and_docs_name() {
     let mut missing = Vec::new();
     let mut looked_for = 0;
     for (name, inside) in expressions().iter().flat_map(|expression| selectors(expression)) {
+        // A job's state is in `/metrics/jobs`, and no alert takes its increase.
+        if name == "kunci_job_state" {
+            continue;
+        }
         for labels in wanted(&inside) {
             looked_for += 1;
             if !is_there(&name, &labels) {

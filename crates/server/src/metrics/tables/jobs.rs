@@ -12,11 +12,9 @@ takes every job for overdue in the end. With many jobs, a node counts them less 
 `GET /metrics/jobs` has series for each job, with its name as the label `resource`. The leader answers it, whichever node is asked, and
 in a federation each cell shows its own jobs. It has only the jobs for which the caller has the right `read`, and `?prefix=` narrows them further.
 
-| metric | meaning |
-| --- | --- |
-| `kunci_job_state` | 1, with the job's [state](jobs.md#states) as the label `state`. |
-| `kunci_job_last_success_timestamp_seconds` | When its last successful run has ended. It is missing before the first one. |
-| `kunci_job_next_due_timestamp_seconds` | When its next run is due. |
+- `kunci_job_state` is 1, with the job's [state](jobs.md#states) as the label `state`.
+- `kunci_job_last_success_timestamp_seconds` is when its last successful run has ended. It is missing before the first one.
+- `kunci_job_next_due_timestamp_seconds` is when its next run is due.
 ";
 
 const ROWS: &[Row] = &[
