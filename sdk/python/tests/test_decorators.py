@@ -4,6 +4,7 @@ import asyncio
 import functools
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import contextmanager
+from datetime import date
 from types import SimpleNamespace
 from typing import Any
 
@@ -92,8 +93,10 @@ def test_each_name_of_a_template_is_a_job_of_its_own(kunci: TestServer) -> None:
         return current_lock().resource
 
     assert list(map(report, "aba")) == ["report/a", "report/b", None]
-    with pytest.raises(Invalid, match=r"its address.*\{customer\.id\}"):
-        report(object())
+    assert report(date(2027, 3, 14)) == "report/2027-03-14"
+    for customer in (object(), {"eu", "us"}, [{"eu", "us"}], lambda: None):
+        with pytest.raises(Invalid, match=r"may differ between processes.*\{customer\.id\}"):
+            report(customer)
     with pytest.raises(Invalid, match="has the character"):
         report("a\nb")
 

@@ -17,7 +17,9 @@ T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
 A = TypeVar("A", bound=Callable[..., Awaitable[Any]])
 
-_COROUTINE = "a coroutine would run after its lock is released: use AsyncClient"
+_COROUTINE = (
+    "a coroutine would run after its lock is released: use AsyncClient, directly on the `async def`"
+)
 _GENERATOR = "a generator would run after its lock is released: take the lock around its loop"
 # The modules of a Celery task's class, and of the proxy that stands for a task.
 _CELERY_TASKS = ("celery.app.task", "celery.local")

@@ -3,24 +3,31 @@
 import inspect
 import re
 from collections.abc import Callable, Iterable, Iterator
+from datetime import date
+from enum import Enum
 from itertools import islice
+from numbers import Number
+from pathlib import PurePath
 from string import Formatter
 from typing import Any
+from uuid import UUID
 
 from ._errors import Invalid
 from ._names import POOL_MAX
 
 _LITERAL = "write {{ or }} for a literal brace"
+# Equal values of these types have the same text in every process. A set's order, for one, differs.
+_PLAIN = (str, Number, date, UUID, PurePath, Enum)
 
 
 class _NameFormatter(Formatter):
     def get_field(self, field_name: str, args: Any, kwargs: Any) -> Any:
         value, parameter = super().get_field(field_name, args, kwargs)
-        kind: Any = type(value)
-        if kind.__repr__ is object.__repr__ and kind.__str__ is object.__str__:
+        if value is not None and not isinstance(value, _PLAIN):
             raise Invalid(
-                f"{{{field_name}}} is a {kind.__name__}, whose text is its address, so each "
-                f"process would lock another name: write a field such as {{{field_name}.id}}"
+                f"{{{field_name}}} is a {type(value).__name__}, whose text may differ between "
+                "processes: expected a string, a number, a date, a UUID, a path or an enum, so "
+                f"write a field such as {{{field_name}.id}}"
             )
         return value, parameter
 
