@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type Cluster, KUNCI } from "./fixtures/cluster";
+import { Native } from "./fixtures/native";
 import { expectFitsPhone, expectUncut, PHONE } from "./fixtures/phone";
 import { expect, rowsOf, screens, test } from "./fixtures/test";
 
@@ -106,16 +107,28 @@ test("a job's page says why each run has failed, and keeps the last ten", async 
 });
 
 test("a job and its lock say that they pause after a failed run, and for how long", async ({ page, cluster }) => {
-  await run(cluster, "pausing/report", "web-1", "failed", { ...YEARLY, retryAfterMs: 5_400_000 });
+  await run(cluster, "pausing/report", "web-1", "failed", { everyMs: 86_400_000, retryAfterMs: 5_400_000 });
+  const native = await Native.open(cluster);
+  await native.queue("pausing/report", 1, () => "web-2", "every=86400", "retry_after=5400");
   await page.goto(`${cluster.url(0)}/#/job/pausing%2Freport`);
   await expect(page.locator(".facts").first()).toContainText("the next attempt may begin in 1 h");
   await screens(page, "job-paused");
   await page.getByRole("link", { name: "Its lock and history" }).click();
   await expect(page.locator(".head .state")).toHaveText("paused");
   await expect(page.locator(".empty").first()).toContainText("Its job pauses after a failed run, so nobody gets it for 1 h");
-  await expect(rowsOf(page, "History").first().getByRole("cell").last()).toHaveText("job failed");
+  await expect(rowsOf(page, "History").nth(1).getByRole("cell").last()).toHaveText("job failed");
   await page.goto(`${cluster.url(0)}/#/locks?prefix=pausing/`);
   await expect(page.locator(".held-by")).toHaveText("paused after a failed run");
+  native.close();
+});
+
+test("a job's page names the closure that keeps it from running", async ({ page, cluster }) => {
+  await run(cluster, "shut/report", "web-1", "done");
+  await cluster.call("PUT", "/closures/shut", { prefix: "shut/", reason: "<b>move</b>" });
+  await page.goto(`${cluster.url(0)}/#/job/shut%2Freport`);
+  await expect(page.locator(".facts").first()).toContainText("no run begins until the closure ends: <b>move</b>");
+  await cluster.call("DELETE", "/closures/shut");
+  await expect(page.locator(".facts").first()).not.toContainText("closure");
 });
 
 test("an overdue job is explained by its calendar or by its period", async ({ page, cluster }) => {

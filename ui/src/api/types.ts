@@ -166,6 +166,8 @@ export interface Job {
   attempts?: number;
   /** What is left of the pause after a failed run. */
   retryInMs?: number;
+  /** The reason of a closure that covers its resource. */
+  closedBecause?: string;
   dueAt?: string;
   /** Negative once that time has passed. */
   dueInMs?: number;

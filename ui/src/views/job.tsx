@@ -70,6 +70,11 @@ function JobFacts({ job, sentAt }: { job: JobStatusBody; sentAt: number }) {
           </Fact>
         )}
         {job.retryInMs !== undefined && <Fact name="paused">the next attempt may begin in {duration(job.retryInMs - (now.value - sentAt))}</Fact>}
+        {job.closedBecause !== undefined && (
+          <Fact name="closed">
+            no run begins until the closure ends: <Foreign text={job.closedBecause} />
+          </Fact>
+        )}
         <Fact name="standbys">{count(job.standbys)}</Fact>
       </dl>
       <Run title="Current run" run={job.currentRun} sentAt={sentAt} none="It isn't running." />
