@@ -63,7 +63,7 @@ impl JobArgs {
                 |bad| {
                     let is_own_zone = bad.field == "tz" && self.tz.is_none();
                     let flag = if is_own_zone {
-                        "this machine's zone can't be used, so give --tz".to_owned()
+                        "the zone of CRON_TZ, TZ or this machine can't be used, so give --tz".to_owned()
                     } else {
                         format!("--{}", bad.field)
                     };

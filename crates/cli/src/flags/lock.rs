@@ -104,7 +104,7 @@ pub(crate) struct LockArgs {
     /// of up to 16 at once, or with --any some of them.
     #[arg(required = true, value_name = "RESOURCE", value_parser = NonEmptyStringValueParser::new())]
     resources: Vec<String>,
-    /// Take any COUNT of up to 256 resources, which are a pool. KUNCI_HELD has a line with the token and the name of each one taken.
+    /// Take any COUNT of up to 256 resources, which are a pool. KUNCI_HELD lists those taken, with their tokens.
     #[arg(long, value_name = "COUNT", conflicts_with_all = ["shared", "permits"])]
     any: Option<u64>,
     #[command(flatten)]
