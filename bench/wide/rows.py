@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 
+from jobs import AllJobs, Due
 from loads import Bench, Calls, Command, Done, Holding, Idle, Load
 from systems import ALL_PROTOCOLS, ETCD, KUNCI, RARE_OWNER, REDIS, ZOOKEEPER, System
 
@@ -105,6 +106,14 @@ def features() -> Iterator[Row]:
     for kind in ("shared", "semaphore", "pool", "job"):
         for name, work in protocols.items():
             yield Row(f"{name}: {kind}, 16 callers", "a lock", SERVERS, go(KUNCI, f"{work}:{kind}", 16), go(KUNCI, f"{work}:lock", 16))
+
+
+def jobs() -> Iterator[Row]:
+    """The jobs of a fleet."""
+    own, other = (Side(KUNCI, Due(10_000, 20, has_calendar)) for has_calendar in (True, False))
+    yield Row("native: 10,000 jobs with calendars, due at once on 20 hosts", "jobs with a period", WALL, own, other, 1.3, rounds=5)
+    own, other = (Side(replace(KUNCI, crowd=("jobs", 10_000)), AllJobs(10_000, as_series)) for as_series in (True, False))
+    yield Row("HTTP: `/metrics/jobs` of 10,000 jobs", "their listing", WALL, own, other, 1)
 
 
 def foreign() -> Iterator[Row]:
@@ -249,4 +258,4 @@ def released() -> Iterator[Row]:
     yield Row("memory after 150 s with 512 callers", "release 0.4.0", ALL_NODES, own, other, 0.5, rounds=1, seconds=150)
 
 
-ROWS = [row for group in (features, foreign, secured, libraries, crowds, cells, large, released) for row in group()]
+ROWS = [row for group in (features, jobs, foreign, secured, libraries, crowds, cells, large, released) for row in group()]
