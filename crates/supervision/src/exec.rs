@@ -78,12 +78,8 @@ impl LockedCommand<'_> {
         let alarm = BootClock::current().alarm();
         let mut tree = match self.prepare(&lock).await {
             Ok(tree) => tree,
-            Err(error) if self.is_job => {
-                lock.give_back_as_failed(&error.cause(), self.output).await;
-                return Err(error);
-            }
             Err(error) => {
-                lock.give_back(self.output).await;
+                self.give_back(lock, &error).await;
                 return Err(error);
             }
         };
@@ -145,6 +141,15 @@ impl LockedCommand<'_> {
         )
         .await;
         result
+    }
+
+    /// Releases a lock whose command couldn't be started. For a job that is a failed run.
+    async fn give_back(&self, lock: UnusedLock, error: &ExecError) {
+        if self.is_job {
+            lock.give_back_as_failed(&error.cause(), self.output).await;
+        } else {
+            lock.give_back(self.output).await;
+        }
     }
 
     async fn prepare(&self, lock: &UnusedLock) -> Result<Tree, ExecError> {

@@ -197,6 +197,7 @@ pub struct CancelBody {
 /// What became of a request that was to be cancelled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(untagged)]
+#[expect(clippy::large_enum_variant, reason = "a response is read once, and never kept")]
 pub enum CancelAnswer {
     /// No grant follows.
     Cancelled(CancelBody),

@@ -7,6 +7,7 @@
 use crate::records::feature_level::FeatureLevel;
 use crate::records::federation::{CellNumber, ClusterId, Federation, Shard};
 use crate::records::holding::{Holding, HoldingKind};
+use crate::records::job::Job;
 use crate::records::key::record::{KeyEnd, KeyRecord};
 use crate::records::outcome::OutcomeRecord;
 use crate::records::past::PastTime;
@@ -138,7 +139,7 @@ pub(crate) enum ShardRecord {
     Key(KeyRecord),
     Znode(Znode),
     /// The instant that it has last seen is the `now` of its part.
-    Job(crate::records::job::Job),
+    Job(Box<Job>),
 }
 
 impl ShardPart {

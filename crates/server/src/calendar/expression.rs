@@ -82,8 +82,8 @@ impl Expression {
     }
 
     pub(super) fn allows(&self, date: Date) -> bool {
-        let [month, day, weekday] = [date.month(), date.day(), date.weekday().to_sunday_zero_offset()]
-            .map(|number| number.unsigned_abs());
+        let [month, day, weekday] =
+            [date.month(), date.day(), date.weekday().to_sunday_zero_offset()].map(i8::unsigned_abs);
         self.days.month_match(month.into()) == Ok(true)
             && self.days.day_match(
                 date.year().into(),

@@ -93,14 +93,8 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/cluster/token-floor", asked(post(import::token_floor)))
         .route("/cluster/import", post(import::import).route_layer(large.clone()))
         .route("/cluster/import/arrivals", asked(post(import::import_arrivals)))
-        .route("/cells", asked(get(cells::cells)))
-        .route("/cells/candidate", asked(get(cells::candidate)))
-        .route("/cells/add", asked(post(cells::add_cell)))
+        .merge(cell_routes(asked))
         .route("/cells/join", post(cells::join_federation).route_layer(large))
-        .route("/cells/move", asked(post(cells::begin_move)))
-        .route("/cells/preview", asked(post(cells::preview_move)))
-        .route("/cells/remove", asked(post(cells::remove_cell)))
-        .route("/cells/abort", asked(post(cells::abort_moves)))
         .route("/backup", asked(get(backup::backup)))
         // The routes above take no query parameters. Those below check their own.
         .route_layer(from_fn_with_state(shared.clone(), without_parameters))
@@ -119,6 +113,20 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/audit/scan", get(audit::scan_audit))
         // axum has no routing for the methods LOCK and UNLOCK, and `route_layer` would skip them. So this uses `any` and `layer`.
         .route(TERRAFORM_ROUTE, any(terraform::terraform).layer(leader.clone()))
+}
+
+/// The routes of a federation that have small bodies. `asked` sends a route's calls to the leader.
+fn cell_routes(
+    asked: impl Fn(MethodRouter<HttpConnections>) -> MethodRouter<HttpConnections>,
+) -> Router<HttpConnections> {
+    Router::new()
+        .route("/cells", asked(get(cells::cells)))
+        .route("/cells/candidate", asked(get(cells::candidate)))
+        .route("/cells/add", asked(post(cells::add_cell)))
+        .route("/cells/move", asked(post(cells::begin_move)))
+        .route("/cells/preview", asked(post(cells::preview_move)))
+        .route("/cells/remove", asked(post(cells::remove_cell)))
+        .route("/cells/abort", asked(post(cells::abort_moves)))
 }
 
 /// The routes without query parameters that every node answers by itself.

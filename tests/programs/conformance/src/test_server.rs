@@ -36,6 +36,7 @@ impl TestServer {
 
     /// Moves the clock ahead to this time, from which it runs on.
     pub(crate) async fn set_date(&mut self, date: Timestamp) -> anyhow::Result<()> {
+        #[expect(clippy::disallowed_methods, reason = "the test server's date begins at this machine's")]
         let ahead_ms = date.as_millisecond() - Timestamp::now().as_millisecond();
         ensure!(ahead_ms > self.ahead_ms, "the server's clock is past that time");
         while self.ahead_ms < ahead_ms {

@@ -143,7 +143,7 @@ fn read_record(reader: &mut ByteReader<'_>) -> Result<ShardRecord, DecodeError> 
         1 => read_waiter(reader).map(|waiter| (waiter.terms.session, ShardRecord::Waiter(waiter)))?,
         2 => read_key(reader).map(|key| (key.session(), ShardRecord::Key(key)))?,
         3 => read_znode(reader).map(|znode| (znode.stat.session, ShardRecord::Znode(znode)))?,
-        4 => (None, ShardRecord::Job(super::job::read_job(reader)?)),
+        4 => (None, ShardRecord::Job(super::job::read_job(reader)?.into())),
         found => return Err(DecodeError::Meaningless { what: "record of a shard", found: found.into() }),
     };
     session.map_or(Ok(record), |id| {

@@ -130,7 +130,7 @@ impl Job {
         }
         match outcome {
             RunOutcome::Done => {
-                (self.last_success, self.is_done) = (Some(ended), self.is_done || !is_outdated)
+                (self.last_success, self.is_done) = (Some(ended), self.is_done || !is_outdated);
             }
             RunOutcome::Failed => self.last_failure = Some(ended),
         }

@@ -93,7 +93,7 @@ impl LockTable {
                 .store
                 .job(name)
                 .map(|job| Job { seen: (self.now(), job.time_of_day_ms(self.now())), ..job.clone() });
-            records.extend(job.map(ShardRecord::Job));
+            records.extend(job.map(|job| ShardRecord::Job(job.into())));
             let held = self.holdings_at(name).filter(|holding| holding.terms.locks.first() == name);
             records.extend(held.map(without_earlier_holders).map(ShardRecord::Holding));
             let waiting = self.waiters_at(name).filter(|waiter| waiter.terms.locks.first() == name);

@@ -50,7 +50,7 @@ impl LockTable {
                 self.store.put_job(if is_after_loss {
                     job.restored(self.now(), self.feature_level())
                 } else {
-                    job
+                    *job
                 });
             }
             ShardRecord::Znode(znode) => self.take_znode(effects, znode, part.now),
