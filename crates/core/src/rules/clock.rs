@@ -9,7 +9,6 @@ use crate::records::feature_level::FeatureLevel;
 use crate::records::holding::{Holding, Holdings};
 use crate::records::request::{Waiter, WaiterRole};
 use crate::state::budget::DueBudget;
-use crate::state::store::DayEnd;
 use crate::state::table::LockTable;
 use crate::state::view::View;
 use kunci_types::ClusterTime;
@@ -54,7 +53,7 @@ impl LockTable {
         let now = self.now();
         while self.next_day_end().is_some_and(|at| at <= now)
             && budget.take()
-            && let Some(((_, revision), end)) = self.store.index().day_ends.first_key_value()
+            && let Some((&(_, revision), terms)) = self.store.index().day_ends.first_key_value()
         {
             #[cfg(kunci_inject)]
             let now = if crate::injected::is(crate::injected::Bug::JobStandbyOutlastsOutage) {
@@ -62,18 +61,12 @@ impl LockTable {
             } else {
                 now
             };
-            match end.clone() {
-                DayEnd::Delay(terms) => {
-                    let delay = self.store.holding(terms.locks.first(), revision.token()).cloned();
-                    let ended =
-                        delay.map(|delay| delay.with(delay.until.min(now), delay.kind.without_day_end()));
-                    ended.iter().for_each(|delay| self.put_holding(delay));
-                }
-                DayEnd::Standby(terms) => {
-                    let Some(waiter) = self.store.waiter(&terms.request).cloned() else { continue };
-                    let role = WaiterRole::Standby { start: waiter.role.start().cloned(), ends_ms: None };
-                    self.put_waiter(Waiter { until: waiter.until.min(now), role, ..waiter });
-                }
+            let standby = self.store.waiter(&terms.request).filter(|waiter| waiter.place == revision);
+            if let Some(waiter) = standby.cloned() {
+                let role = WaiterRole::Standby { start: waiter.role.start().cloned(), ends_ms: None };
+                self.put_waiter(Waiter { until: waiter.until.min(now), role, ..waiter });
+            } else if let Some(delay) = self.store.holding(terms.locks.first(), revision.token()).cloned() {
+                self.put_holding(&delay.with(delay.until.min(now), delay.kind.without_day_end()));
             }
         }
     }

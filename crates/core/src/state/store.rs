@@ -43,7 +43,6 @@ use slots::Slots;
 use triomphe::Arc;
 use usage::Delta;
 
-pub(crate) use index::DayEnd;
 pub(crate) use outcome_index::OutcomeKey;
 pub(crate) use queue_index::Queue;
 

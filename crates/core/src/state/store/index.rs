@@ -29,19 +29,13 @@ pub(crate) struct Index {
     pub(crate) joint_leases: BTreeSet<(LeaseId, FencingToken)>,
     /// When the record of each job is forgotten.
     pub(crate) job_deadlines: BTreeSet<(ClusterTime, ResourceName)>,
-    /// The delays and standbys that end at a time of day, by that time in ms since 1970, and by their token or place.
-    pub(crate) day_ends: BTreeMap<(u64, Revision), DayEnd>,
+    /// The delays and standbys that end at a time of day, by that time in ms since 1970, and by their token or place. An entry is kept
+    /// small, because a delay must fit into the bytes that its lease has counted.
+    pub(crate) day_ends: BTreeMap<(u64, Revision), Arc<LeaseTerms>>,
     pub(crate) keys: KeyIndex,
     pub(crate) sessions: SessionIndex,
     pub(crate) tree: TreeIndex,
     pub(crate) usage: Usage,
-}
-
-/// What ends at a time of day. It is kept small, because a delay must fit into the bytes that its lease has counted.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum DayEnd {
-    Delay(Arc<LeaseTerms>),
-    Standby(Arc<LeaseTerms>),
 }
 
 impl Index {
@@ -63,7 +57,7 @@ impl Index {
                 self.deadlines.set(delta, (*until, *token), terms.locks.first());
             }
             if let Some(end_ms) = holding.kind.day_end_ms() {
-                delta.set(&mut self.day_ends, (end_ms, token.revision()), &DayEnd::Delay(terms.clone()));
+                delta.set(&mut self.day_ends, (end_ms, token.revision()), terms);
             }
             if same_kind {
                 continue;
@@ -129,7 +123,7 @@ impl Index {
         self.sessions.waiter(waiter, delta);
         delta.set(&mut self.waits, (waiter.due(), *place), terms);
         if let Some(end_ms) = waiter.role.day_end_ms() {
-            delta.set(&mut self.day_ends, (end_ms, *place), &DayEnd::Standby(terms.clone()));
+            delta.set(&mut self.day_ends, (end_ms, *place), terms);
         }
         self.queues.waiter(waiter, delta, is_leased);
     }
