@@ -99,7 +99,7 @@ fn nodes_are_replaced_and_added_under_a_held_lock() {
 #[test]
 fn a_backup_is_saved_and_restored_with_expect_data_and_other_ids() {
     let mut site = Site::formed("restore");
-    site.done("kunci acquire held --ttl 10m; kunci exec done --at-least 10m -- true");
+    site.done("kunci acquire held --ttl 10m; kunci exec done --at-least 10d -- true");
     site.nodes.clear();
     HOSTS.iter().for_each(|host| site.start_as(host, &days_later(2, &server(host))));
     site.until_says("kunci status held", "is held");
