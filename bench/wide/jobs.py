@@ -20,7 +20,7 @@ ZONES = ("UTC", "Europe/Berlin", "Europe/London", "Africa/Cairo")
 
 @dataclass(frozen=True)
 class Due(Load):
-    """Every host starts every job at once, and stands by. One operation ends when each job has succeeded and each start has its response."""
+    """Every host starts every job at once, and stands by. One operation ends when all starts have their responses."""
 
     jobs: int
     hosts: int
