@@ -127,7 +127,9 @@ fn a_backup_is_saved_and_restored_with_expect_data_and_other_ids() {
     site.done("kunci acquire other --try; kunci acquire held --try");
     has(&opened, "but done is done for another");
     site.fails("kunci acquire done --try");
-    site.follow(&opened, "kunci open done; kunci acquire done --try");
+    has(&opened, "--again repeats the job");
+    has(&site.done("kunci exec done --at-least 10d --again -- echo repeated"), "repeated");
+    site.done("kunci open done; kunci acquire done --try");
 
     // The only directory that is left is damaged.
     let last = site.json("kunci acquire last --try")["fencingToken"].as_u64();
